@@ -23,6 +23,7 @@ mod deprecated;
 pub mod disk;
 pub mod front;
 pub mod id;
+mod labels;
 pub mod lookup;
 pub mod message;
 pub mod node;

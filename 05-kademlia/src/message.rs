@@ -177,6 +177,10 @@ impl simnet::Message for Message {
             _ => false,
         }
     }
+
+    fn label(&self, names: &simnet::Names) -> Option<String> {
+        Some(crate::labels::message(self, names))
+    }
 }
 
 /// The timers of a node.

@@ -5,10 +5,17 @@ use crate::contact::Address;
 use crate::message::{Message, Output, Timer};
 use crate::peer::Peer;
 use serde::Serialize;
+use serde_json::json;
+use simnet::text::truncate;
 use simnet::{Context, Names, NodeId, Observe, Process};
 
 /// A node's access to time, timers, messages and storage.
 pub type Ctx<'a> = Context<'a, Node>;
+
+/// How much of a peer's state the page of a run shows. Its `contacts` and `values` count everything.
+const MAX_SHOWN_CONTACTS: usize = 20;
+const MAX_SHOWN_KEYS: usize = 8;
+const MAX_SHOWN_VALUE_CHARS: usize = 24;
 
 /// The role of a process in the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -54,6 +61,10 @@ impl Process for Node {
             Node::Peer(peer) => peer.alarm(timer, ctx),
             Node::Client(client) => client.alarm(timer, ctx),
         }
+    }
+
+    fn output_label(output: &Self::Output, _names: &Names) -> Option<String> {
+        crate::labels::output(output)
     }
 }
 
@@ -103,4 +114,46 @@ impl Observe for Node {
             Node::Peer(_) | Node::Client(_) => None,
         }
     }
+
+    fn recorded_state(&self) -> serde_json::Value {
+        let mut state = json!(self.view());
+        if let Node::Peer(peer) = self {
+            state["id"] = json!(format!("{:?}", peer.id()));
+            state["buckets"] = shown_buckets(peer);
+            state["keys"] = shown_keys(peer);
+        }
+        state
+    }
+
+    fn protocol_state(&self, _names: &Names) -> serde_json::Value {
+        self.recorded_state()
+    }
+}
+
+/// Returns the ids in a peer's nearest buckets, by the number of leading bits that they share with its own.
+fn shown_buckets(peer: &Peer) -> serde_json::Value {
+    let mut shown = json!({});
+    let mut remaining = MAX_SHOWN_CONTACTS;
+    for (shared_bits, bucket) in peer.table().buckets().iter().enumerate().rev() {
+        let entries = bucket.entries().iter().take(remaining);
+        let mut ids: Vec<String> = entries.map(|entry| format!("{:?}", entry.contact.id)).collect();
+        remaining -= ids.len();
+        if ids.is_empty() {
+            continue;
+        }
+        if ids.len() < bucket.entries().len() {
+            ids.push("…".to_owned());
+        }
+        shown[shared_bits.to_string()] = json!(format!("[{}]", ids.join(" ")));
+    }
+    shown
+}
+
+/// Returns a peer's first keys, each with the beginning of its value.
+fn shown_keys(peer: &Peer) -> serde_json::Value {
+    let mut shown = json!({});
+    for (key, kept) in peer.values().iter().take(MAX_SHOWN_KEYS) {
+        shown[format!("{key:?}")] = json!(truncate(&format!("{:?}", kept.value), MAX_SHOWN_VALUE_CHARS));
+    }
+    shown
 }

@@ -29,6 +29,7 @@ pub mod client;
 mod deprecated;
 pub mod error;
 pub mod front;
+mod labels;
 pub mod message;
 pub mod node;
 mod operations;

@@ -176,6 +176,10 @@ impl simnet::Message for Message {
             Message::Refused { .. } => "Refused",
         }
     }
+
+    fn label(&self, _names: &simnet::Names) -> Option<String> {
+        crate::labels::message(self)
+    }
 }
 
 impl Request {

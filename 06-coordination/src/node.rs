@@ -121,6 +121,10 @@ impl Process for Node {
             (_, timer) => unreachable!("this node's role never sets the timer {timer:?}"),
         }
     }
+
+    fn output_label(output: &Self::Output, _names: &Names) -> Option<String> {
+        crate::labels::output(output)
+    }
 }
 
 /// A summary of a node's state, which traces and diagrams show.

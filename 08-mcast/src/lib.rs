@@ -41,6 +41,7 @@
 
 mod deprecated;
 pub mod endpoint;
+mod labels;
 pub mod node;
 mod operations;
 pub mod packet;

@@ -1,16 +1,24 @@
 //! A member of the multicast group, which is either a source or a receiver. Provided code.
 
 use crate::packet::{Data, Packet, Tsi};
+use crate::receive_window::ReceiveWindow;
 use crate::receiver::Receiver;
 use crate::serial::Sqn;
 use crate::source::Source;
 use crate::stream::Parts;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use simnet::{Context, Names, NodeId, Observe, Process};
 use std::time::Duration;
 
 /// The context through which a node reads the clock, sets timers and sends packets.
 pub type Ctx<'a> = Context<'a, Node>;
+
+/// How much of a receiver's state the page of a run shows.
+const MAX_SHOWN_SOURCES: usize = 8;
+const MAX_SHOWN_GAPS: usize = 16;
+/// The number of packets at the start of a window among which it looks for gaps.
+const MAX_SEARCHED_PACKETS: u32 = 1_024;
 
 /// The timers of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -158,6 +166,10 @@ impl Process for Node {
             (_, timer) => unreachable!("the timer {timer:?} belongs to the other role"),
         }
     }
+
+    fn output_label(output: &Self::Output, names: &Names) -> Option<String> {
+        crate::labels::output(output, names)
+    }
 }
 
 /// The part of a node's state that traces and diagrams show.
@@ -204,4 +216,36 @@ impl Observe for Node {
             }
         }
     }
+
+    fn recorded_state(&self) -> serde_json::Value {
+        let mut state = json!(self.view());
+        if let Node::Receiver(receiver) = self {
+            let windows = receiver.sessions().values().map(|session| &session.window);
+            state["gaps"] = windows.take(MAX_SHOWN_SOURCES).map(gaps).collect();
+        }
+        state
+    }
+}
+
+/// Lists the packets that are known to exist and are still missing, as in `3,4,7`. `…` stands for the rest of the window.
+fn gaps(window: &ReceiveWindow) -> String {
+    if window.is_complete() {
+        return "none".to_owned();
+    }
+
+    let mut missing = Vec::new();
+    for offset in 0.. {
+        let sqn = window.next().plus(offset);
+        if window.is_behind(sqn) {
+            break;
+        }
+        if missing.len() == MAX_SHOWN_GAPS || offset == MAX_SEARCHED_PACKETS {
+            missing.push("…".to_owned());
+            break;
+        }
+        if window.lacks(sqn) {
+            missing.push(sqn.to_string());
+        }
+    }
+    missing.join(",")
 }

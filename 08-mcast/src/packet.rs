@@ -156,6 +156,10 @@ impl simnet::Message for Packet {
             Packet::End => "END",
         }
     }
+
+    fn label(&self, _names: &simnet::Names) -> Option<String> {
+        crate::labels::message(self)
+    }
 }
 
 /// Serializes as text in human-readable formats, and as a tuple in binary ones.

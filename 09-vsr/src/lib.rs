@@ -53,6 +53,7 @@ mod deprecated;
 mod durable;
 pub mod first_start;
 pub mod front;
+mod labels;
 pub mod log;
 pub mod message;
 mod nemesis;

@@ -300,4 +300,8 @@ impl<S: StateMachine> simnet::Message for Message<S> {
     fn waits_for_sync(&self) -> bool {
         !matches!(self, Message::Commit { .. })
     }
+
+    fn label(&self, _names: &simnet::Names) -> Option<String> {
+        crate::labels::message(self)
+    }
 }

@@ -103,6 +103,10 @@ impl<S: StateMachine> Process for Node<S> {
         let (view, last_normal): (View, View) = postcard::from_bytes(value).ok()?;
         Some(format!("{view} last_normal={last_normal}"))
     }
+
+    fn output_label(output: &Self::Output, _names: &Names) -> Option<String> {
+        crate::labels::output(output)
+    }
 }
 
 /// The part of a node's state that is visible to tests and in diagrams.

@@ -68,6 +68,13 @@ impl simnet::Message for Message {
             Message::Words(_) => false,
         }
     }
+
+    fn label(&self, names: &simnet::Names) -> Option<String> {
+        match self {
+            Message::Log(message) => message.label(names),
+            Message::Words(message) => message.label(names),
+        }
+    }
 }
 
 impl From<ServiceMessage> for Message {

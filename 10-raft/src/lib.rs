@@ -64,6 +64,7 @@ mod disk_full;
 pub mod election;
 pub mod ensemble;
 pub mod front;
+mod labels;
 pub mod leader_hint;
 pub mod log;
 pub mod member;

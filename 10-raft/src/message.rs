@@ -363,4 +363,8 @@ impl<S: StateMachine> simnet::Message for Message<S> {
                 | Message::InstallSnapshot { .. }
         )
     }
+
+    fn label(&self, names: &simnet::Names) -> Option<String> {
+        crate::labels::message(self, names)
+    }
 }

@@ -132,6 +132,10 @@ impl<S: StateMachine> Process for Node<S> {
     fn show_record(record: &str, value: &[u8], names: &[Name]) -> Option<String> {
         show_vote(record, value, names)
     }
+
+    fn output_label(output: &Self::Output, names: &Names) -> Option<String> {
+        crate::labels::output(output, names)
+    }
 }
 
 /// Formats the stored term and vote for diagrams, as `term=2 for=m1` or `term=2 for=-`. Returns `None` for

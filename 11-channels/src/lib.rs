@@ -39,6 +39,7 @@ pub mod body;
 mod deprecated;
 pub mod front;
 pub mod gossip;
+mod labels;
 pub mod link;
 pub mod message;
 pub mod node;

@@ -116,6 +116,10 @@ impl Process for Node {
     fn show_record(record: &str, value: &[u8], names: &[Name]) -> Option<String> {
         raft::node::show_vote(record, value, names)
     }
+
+    fn output_label(output: &Self::Output, _names: &Names) -> Option<String> {
+        Some(crate::labels::output(output))
+    }
 }
 
 /// A summary of a node's state, for monitors and diagrams.

@@ -49,6 +49,7 @@ pub mod directory;
 pub mod front;
 pub mod harness;
 pub mod incoming;
+mod labels;
 pub mod leaders;
 pub mod liveness;
 pub mod log;

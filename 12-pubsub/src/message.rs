@@ -153,4 +153,8 @@ impl simnet::Message for Message {
             _ => true,
         }
     }
+
+    fn label(&self, names: &simnet::Names) -> Option<String> {
+        crate::labels::message(self, names)
+    }
 }

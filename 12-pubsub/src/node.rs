@@ -335,6 +335,10 @@ impl Process for Node {
         }
         self.ask(ctx);
     }
+
+    fn output_label(output: &Self::Output, names: &Names) -> Option<String> {
+        crate::labels::output(output, names)
+    }
 }
 
 /// Describes the next sample that `reader` expects from each publisher.

@@ -59,6 +59,13 @@ impl simnet::Message for Message {
             Message::Raft(message) => message.waits_for_sync(),
         }
     }
+
+    fn label(&self, names: &Names) -> Option<String> {
+        match self {
+            Message::Raft(message) => message.label(names),
+            Message::Request(..) | Message::Reply(..) => None,
+        }
+    }
 }
 
 /// The timers of a node.

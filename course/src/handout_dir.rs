@@ -7,9 +7,10 @@ use std::path::Path;
 
 /// The start of the lab-relative path of a file in `handout/`.
 const PREFIX: &str = "handout/";
+/// The trace behind a lab's picture, `run.svg`.
+pub const TRACE_FILE: &str = "run.jsonl";
 
 /// Returns `handout/` if the README of `lab` lists a page there, and otherwise an empty string.
-#[allow(dead_code, reason = "only the instructor commands use it")]
 pub fn prefix(lab: &Lab) -> &'static str {
     if lab.pages().iter().any(|page| page.starts_with(PREFIX)) { PREFIX } else { "" }
 }

@@ -100,7 +100,7 @@ class Nodes(Case):
         peers = "--peers s=localhost:6001,c1=localhost:6002"
         server = self.start(f"sockets node s {peers}").expect("listens on 127.0.0.1:6001")
         self.start(f"sockets node c1 {peers}").expect("has finished")
-        server.expect('Request id=1 call=Append { key: "k0"', "Reply id=1 answer=Length(5)")
+        server.expect('Request id=1 Append("k0"', "Reply id=1 Length(5)")
 
     def test_a_refused_node_names_its_peer_list(self) -> None:
         peers = "--peers p1=localhost:6001,a1=localhost:6002,c1=localhost:6003"

@@ -137,7 +137,9 @@ pub use simnet_core::{
     storage, swarm, text, this_test, topology, trace, transactions,
 };
 #[doc(hidden)]
-pub use simnet_core::{WorldKind, determinism, explorer, nearest, scenario, shard, shrink};
+pub use simnet_core::{
+    WorldKind, determinism, explorer, labels::LabeledTrace, nearest, scenario, shard, shrink,
+};
 #[cfg(feature = "checked")]
 #[doc(inline)]
 pub use simnet_core::{checked, renamed};

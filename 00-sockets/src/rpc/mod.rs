@@ -15,6 +15,7 @@
 
 pub mod call;
 pub mod client;
+mod labels;
 pub mod node;
 pub mod registry;
 pub mod request_id;

@@ -39,12 +39,7 @@ impl simnet::Message for Message {
     }
 
     fn decoded_fields(&self) -> Option<String> {
-        Some(match self {
-            Message::Request { id, call } => format!("id={} call={:?}", id.0, Call::from_bytes(call).ok()?),
-            Message::Reply { id, answer } => {
-                format!("id={} answer={:?}", id.0, Answer::from_bytes(answer).ok()?)
-            }
-        })
+        super::labels::message(self)
     }
 }
 
@@ -113,6 +108,10 @@ impl Process for Node {
             (Node::Client(client), Timer::Resend) => client.ask(ctx),
             (Node::Server(_), Timer::Resend) => unreachable!("the server sets no timer"),
         }
+    }
+
+    fn output_label(output: &Self::Output, _names: &Names) -> Option<String> {
+        Some(super::labels::output(output))
     }
 }
 

@@ -29,6 +29,7 @@ pub mod config;
 pub mod discovery;
 pub mod frequency;
 pub mod incoming;
+mod labels;
 pub mod message;
 pub mod node;
 mod operations;

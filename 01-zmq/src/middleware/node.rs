@@ -56,6 +56,10 @@ impl simnet::Message for Message {
             },
         }
     }
+
+    fn label(&self, _names: &Names) -> Option<String> {
+        Some(super::labels::message(self))
+    }
 }
 
 /// The process that runs on one node.
@@ -171,6 +175,10 @@ impl Process for Node {
             Node::Discovery(_) => unreachable!("the discovery service sets no timers"),
             Node::Participant(member) => member.on(Event::Alarm(timer), ctx),
         }
+    }
+
+    fn output_label(output: &Self::Output, _names: &Names) -> Option<String> {
+        Some(super::labels::output(output))
     }
 }
 

@@ -137,6 +137,10 @@ impl simnet::Message for Message {
     fn waits_for_sync(&self) -> bool {
         false
     }
+
+    fn label(&self, names: &simnet::Names) -> Option<String> {
+        crate::labels::chord_message(self, names)
+    }
 }
 
 /// The timers of a node.

@@ -400,6 +400,14 @@ fn hold_each(bounds: &Hold, results: &Results) -> Result<(bool, String)> {
     let mut all = true;
     let mut report = String::new();
     for (name, bound) in bounds {
+        if latency_of(name) == FAILOVER && results.medians.iter().all(|measured| measured.name != FAILOVER) {
+            all = false;
+            report += &format!(
+                "{}bound not met: no leader was replaced after a fault, expected {name} {bound}\n",
+                results.prefix
+            );
+            continue;
+        }
         let median = find(&results.medians, "[hold]", name)?;
         if bound.unit != Unit::Ratio {
             let (held, line) = results.check(name, &median, bound)?;

@@ -3,51 +3,64 @@
 use crate::spacetime;
 use crate::workspace::Workspace;
 use anyhow::{Context, Result};
-use simnet::diagram::{self, Options};
+use simnet::LabeledTrace;
+use simnet::diagram::{self, Options, Outline};
 use simnet::lab::experiment;
 use simnet::lab::result::terminal;
 use simnet::page::{self, Explained};
 use simnet::text;
-use simnet::trace::Trace;
 use std::io::{Write, stdout};
 use std::path::Path;
 
+/// The approximate maximum height of a diagram without `--lines`.
+const DEFAULT_LINES: usize = 200;
+
 /// Reads the trace file at `path`.
-pub fn read(path: &Path) -> Result<Trace> {
-    let file = text::open(path).context("expected a trace file written by `cargo course run`")?;
-    Trace::read(file).with_context(|| path.display().to_string())
+pub fn read(path: &Path) -> Result<LabeledTrace> {
+    let mut file = text::open(path).context("expected a trace file written by `cargo course run`")?;
+    LabeledTrace::read(&mut file).with_context(|| path.display().to_string())
 }
 
 /// The flags that limit the size of a terminal diagram.
 #[derive(clap::Args)]
 pub struct Size {
     /// The width of the diagram in characters [default: the terminal's width, or else 100]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = "Diagram")]
     width: Option<usize>,
     /// The approximate maximum height of the diagram, or 0 for no limit. Lines are omitted from the middle,
-    /// but a violation is always shown
-    #[arg(long, value_name = "N", default_value_t = 200)]
-    lines: usize,
+    /// but a violation is always shown [default: 200]
+    #[arg(long, value_name = "N", help_heading = "Diagram")]
+    lines: Option<usize>,
 }
 
 impl Size {
     /// Returns whether the user changed the default size.
     pub fn is_requested(&self) -> bool {
-        self.width.is_some() || self.lines != 200
+        self.width.is_some() || self.lines.is_some()
     }
 
     /// Returns a size with the terminal's width and a height of about `lines`.
     pub fn lines(lines: usize) -> Self {
-        Size { width: None, lines }
+        Size { width: None, lines: Some(lines) }
     }
 }
 
 /// Renders a trace as a space-time diagram for the terminal.
-pub fn draw(trace: &Trace, size: &Size) -> String {
+pub fn draw(trace: &LabeledTrace, size: &Size) -> String {
     let width = size.width.unwrap_or_else(terminal::width);
     let color = terminal::use_color(&stdout());
-    let max_lines = (size.lines > 0).then_some(size.lines);
-    diagram::render(trace, &Options { width, color, max_lines })
+    let max_lines = match size.lines.unwrap_or(DEFAULT_LINES) {
+        0 => None,
+        lines => Some(lines),
+    };
+    diagram::render(&trace.for_diagram(), &Options { width, color, max_lines })
+}
+
+/// Returns whether the whole diagram of a run is higher than the default limit.
+pub fn is_too_large(labeled: &LabeledTrace) -> bool {
+    // Counting the steps is much faster than drawing them.
+    Outline::of(&labeled.trace, 2 * DEFAULT_LINES).entries.len() > DEFAULT_LINES
+        || draw(labeled, &Size::lines(0)).lines().count() > DEFAULT_LINES
 }
 
 /// Writes the interactive HTML page of a run to `path`.
@@ -64,8 +77,13 @@ pub fn title(experiment: &Path) -> Result<Option<String>> {
 
 /// Writes a trace as an SVG diagram, and returns a line that reports the path. `title` is the experiment's
 /// title, if it has one.
-pub fn write_svg(trace: &Trace, title: Option<&str>, path: &Path, workspace: &Workspace) -> Result<String> {
-    text::write(path, |to| to.write_all(spacetime::draw(trace, title).as_bytes()))
+pub fn write_svg(
+    trace: &LabeledTrace,
+    title: Option<&str>,
+    path: &Path,
+    workspace: &Workspace,
+) -> Result<String> {
+    text::write(path, |to| to.write_all(spacetime::draw(&trace.for_diagram(), title).as_bytes()))
         .with_context(|| format!("cannot write the diagram {}; next: choose another path", path.display()))?;
     Ok(format!("diagram: {}\n", workspace.shown(path)))
 }

@@ -203,6 +203,6 @@ impl Run<'_> {
                 subject.name()
             );
         };
-        Ok(Ended::Reported { status, line: line.to_owned() })
+        Ok(Ended::Reported { status, line: subject.complete_report(line)? })
     }
 }

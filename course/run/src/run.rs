@@ -1,5 +1,6 @@
 //! `cargo course run`, which runs a lab's binary in one world and displays the run.
 
+use crate::failures::Failures;
 use crate::picture::{self, Size};
 use crate::program::{Ended, Profile, Run};
 use crate::shape::Shape;
@@ -30,15 +31,8 @@ pub struct Args {
     /// Where to run: `sim`, `local`, … [default: the first world in `lab.toml`, and `local` for a system]
     #[arg(long, value_name = "WORLD")]
     pub on: Option<WorldKind>,
-    /// Run the experiment in two worlds, such as `sim,local`, and compare the first world's predictions with
-    /// the second's measurements
-    #[arg(long, value_name = "WORLD,WORLD", value_parser = study::worlds, conflicts_with_all = ["on", "page", "svg", "links", "operations", "no_diagram"])]
-    pub compare: Option<[String; 2]>,
-    /// The flags for repeated runs and parameter sweeps.
-    #[command(flatten)]
-    pub study: study::Flags,
     /// The transport to use in the `local` world. The lab's binary lists the valid values
-    #[arg(long, value_name = "TRANSPORT")]
+    #[arg(long, value_name = "TRANSPORT", help_heading = "Real worlds")]
     pub transport: Option<String>,
     /// The experiment file [default: the lab's experiments/default.toml, or its real.toml if that is too large for the world]
     #[arg(long, value_name = "FILE")]
@@ -52,41 +46,48 @@ pub struct Args {
     pub seed: Option<u64>,
     /// On Mininet: also run a shell command on a host until the run ends, as in 'h2 ping h4'. Repeat the flag for
     /// more commands
-    #[arg(long, value_name = "'HOST COMMAND'")]
+    #[arg(long, value_name = "'HOST COMMAND'", help_heading = "Real worlds")]
     pub exec: Vec<String>,
     /// On Kubernetes: the container image with the lab's program, as built by `docker/build` [default: course]
-    #[arg(long, value_name = "IMAGE")]
+    #[arg(long, value_name = "IMAGE", help_heading = "Real worlds")]
     pub image: Option<String>,
     /// On Kubernetes: the requests and limits of each pod, as in requests.cpu=100m,limits.memory=128Mi
-    #[arg(long, value_name = "KEY=QUANTITY,…")]
+    #[arg(long, value_name = "KEY=QUANTITY,…", help_heading = "Real worlds")]
     pub resources: Option<Resources>,
     /// The Cargo profile. `release` compiles more slowly but runs faster
     #[arg(long, value_enum, default_value_t = Profile::Dev)]
     pub profile: Profile,
     /// Print only the JSON report
-    #[arg(long)]
+    #[arg(long, help_heading = "Results")]
     pub json: bool,
     /// Write the run as an interactive HTML page [default: next to the trace]
     // Without the required `=`, `run --page 07` would parse the lab as the file name.
-    #[arg(long, value_name = "FILE", num_args = 0..=1, require_equals = true)]
+    #[arg(long, value_name = "FILE", num_args = 0..=1, require_equals = true, help_heading = "Diagram")]
     page: Option<Option<PathBuf>>,
     /// Write the space-time diagram as SVG. For a long run, it shows the beginning and the end
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Diagram")]
     svg: Option<PathBuf>,
     /// Write each request and delivery of the run to this CSV file, with its times and its outcome
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub operations: Option<PathBuf>,
     /// Write each request and delivery of the run or study to this file as line protocol, for InfluxDB
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub points: Option<PathBuf>,
     /// Do not print the diagram
-    #[arg(long)]
+    #[arg(long, help_heading = "Diagram")]
     no_diagram: bool,
     /// Also print the message counts per sender and receiver and, with a topology, the traffic on each link
-    #[arg(long)]
+    #[arg(long, help_heading = "Results")]
     links: bool,
     #[command(flatten)]
     size: Size,
+    /// Run the experiment in two worlds, such as `sim,local`, and compare the first world's predictions with
+    /// the second's measurements
+    #[arg(long, value_name = "WORLD,WORLD", value_parser = study::worlds, conflicts_with_all = ["on", "page", "svg", "links", "operations", "no_diagram"], help_heading = "Studies")]
+    pub compare: Option<[String; 2]>,
+    /// The flags for repeated runs and parameter sweeps.
+    #[command(flatten)]
+    pub study: study::Flags,
 }
 
 impl Args {
@@ -318,6 +319,8 @@ pub fn once(
         None => bail!("cannot draw the run: the binary of lab {} wrote no trace", subject.name()),
     };
 
+    let failures = Failures::of(&line)?;
+    let mut is_too_large = false;
     if args.json {
         if *world != WorldKind::Sim {
             for note in &outcome.notes {
@@ -330,19 +333,32 @@ pub fn once(
         if let Some(file) = experiment {
             show::out(&network::drawn(file, &outcome)?);
         }
-        show::out(&drawn(args, &outcome, &link_counts, written)?);
-        let page = if subject.system_file().is_some() { result::system_page } else { result::page };
-        show::out(&page(&subject.heading(), &outcome, status));
+        if written.is_some() && !args.no_diagram {
+            let labeled = recorded()?;
+            is_too_large = status == 0 && !args.size.is_requested() && picture::is_too_large(&labeled);
+            if !is_too_large {
+                show::out(&format!("\n{}", picture::draw(&labeled, &args.size)));
+            }
+            show::out(&timeline::timeline(&outcome, Some(&labeled.trace)));
+        }
+        if args.links {
+            show::out(&links::tables(&outcome, &link_counts));
+        }
+        outcome.notes.retain(|note| !failures.include(note));
+        show::out(&results(request, &outcome, status));
     }
     // An error in the claims must not lose the files of the run.
-    let held = check_claims(request, &outcome, &link_counts, status);
+    let held = check_claims(request, &outcome, &link_counts, status, &failures);
     if !args.json && subject.system_file().is_none() {
         show::out(&next_steps(request, &outcome, status, written));
+    }
+    if is_too_large {
+        show::out(&too_large_to_draw(request));
     }
     if let Some(file) = &args.page {
         let file = file.clone().unwrap_or_else(|| trace_path.with_extension("html"));
         picture::write_page(
-            &Explained::of(&recorded()?).replayed_by(&command(args, subject, &outcome)),
+            &Explained::of_labeled(&recorded()?).replayed_by(&command(args, subject, &outcome)),
             &file,
         )?;
         args.print(&format!("page: {}\n", workspace.shown(&file)));
@@ -359,7 +375,11 @@ pub fn once(
             "warning: this run has no requests or deliveries to write; docs/experiments/operations.md says which runs do",
         );
     }
-    draw_more(&outcome)?;
+    let drawn = draw_more(&outcome);
+    if !args.json {
+        show::out(&failures.text());
+    }
+    drawn?;
     Ok(if held? { status } else { 1 })
 }
 
@@ -373,7 +393,13 @@ fn note_on_runs(claims: &Claims) -> Option<String> {
 }
 
 /// Prints and returns whether a run with the exit status `status` meets the bounds of its experiment.
-fn check_claims(request: &Request, outcome: &Outcome, link_counts: &LinkCounts, status: u8) -> Result<bool> {
+fn check_claims(
+    request: &Request,
+    outcome: &Outcome,
+    link_counts: &LinkCounts,
+    status: u8,
+    failures: &Failures,
+) -> Result<bool> {
     let Request { args, claims, .. } = request;
     // Bounds say nothing about a run that was cut short.
     if status == USAGE_ERROR {
@@ -383,7 +409,12 @@ fn check_claims(request: &Request, outcome: &Outcome, link_counts: &LinkCounts, 
         measures::check_warmup(claims.measure.warmup, outcome)?;
     }
     let all = measures::with_counters(outcome, link_counts);
-    let (held, report) = measures::hold(&claims.hold, &all, &outcome.notes)?;
+    let mut bounds = claims.hold.clone();
+    if !failures.is_empty() {
+        // A program that has failed may have produced nothing to measure, which is no mistake in the experiment.
+        bounds.retain(|name, _| measures::find(&all, "[hold]", name).is_ok());
+    }
+    let (held, report) = measures::hold(&bounds, &all, &outcome.notes)?;
     args.print(&report);
     Ok(held)
 }
@@ -429,29 +460,45 @@ pub fn path(
     format!("{RUNS}/{name}-{}{transport}-{seed}.{extension}", part(world.name())).into()
 }
 
-/// Formats the diagram and the timeline of the run, and the `--links` tables if requested.
-fn drawn(args: &Args, outcome: &Outcome, link_counts: &LinkCounts, trace: Option<&Path>) -> Result<String> {
-    let mut text = String::new();
-    if let Some(path) = trace
-        && !args.no_diagram
+/// Formats the tables and the verdict of a run.
+fn results(request: &Request, outcome: &Outcome, status: u8) -> String {
+    let heading = request.subject.heading();
+    if request.subject.system_file().is_none() {
+        return result::page(&heading, outcome, status);
+    }
+    let mut text = result::system_page(&heading, outcome, status);
+    if status == 0 && request.claims.hold.is_empty() {
+        text += "A system file has no invariants, and the experiment has no bound, so nothing was checked.\n";
+    }
+    text
+}
+
+/// Explains why a run has no diagram, and how to get one.
+fn too_large_to_draw(request: &Request) -> String {
+    let Request { workspace, subject, file, .. } = request;
+    let mut text =
+        "\nThis run is too large to draw; `replay` or --lines 200 shows its start and its end.\n".to_owned();
+    if let Some(small) = subject.small_experiment()
+        && file.as_ref().and_then(|file| file.canonicalize().ok()).as_ref() != Some(&small)
     {
-        let trace = picture::read(path)?;
-        text =
-            format!("\n{}{}", picture::draw(&trace, &args.size), timeline::timeline(outcome, Some(&trace)));
+        let path = workspace.quoted_path(&small);
+        text += &format!("draw a small one: cargo course run {} --experiment {path}\n", subject.argument());
     }
-    if args.links {
-        text += &links::tables(outcome, link_counts);
-    }
-    Ok(text)
+    text
 }
 
 /// Formats the path of the trace, and the commands to try next.
 fn next_steps(request: &Request, outcome: &Outcome, status: u8, trace: Option<&Path>) -> String {
     let Request { args, workspace, subject, .. } = request;
     let subject = subject.as_ref();
-    let Some(path) = trace else { return "\nno trace was written\n".to_owned() };
+    let Some(path) = trace else {
+        return "\nno trace was written\nplot the latencies: add --timeline target/timeline.svg\n".to_owned();
+    };
     let mut text = format!("\ntrace: {}\n", workspace.shown(path));
     text += &format!("replay: cargo course replay {}\n", workspace.quoted_path(path));
+    if args.page.is_none() {
+        text += "step through it in a browser: add --page\n";
+    }
     if status != 0 || WorldKind::from(&*outcome.world) != WorldKind::Sim {
         return text;
     }

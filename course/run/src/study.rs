@@ -14,52 +14,52 @@ pub const MAX_RUNS: u32 = 10_000;
 #[command(group(clap::ArgGroup::new("figure").multiple(true)))]
 pub struct Flags {
     /// The number of runs, with consecutive seeds [default: in a study, the experiment's `measure.runs`, or else 1]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_RUNS)))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_RUNS)), help_heading = "Studies")]
     pub runs: Option<u32>,
     /// Run with each of these values for an experiment key, `world` or `transport`, as in
     /// `roles.members=3,5,7`. Repeat the flag to run all combinations
-    #[arg(long, value_name = "KEY=VALUES")]
+    #[arg(long, value_name = "KEY=VALUES", help_heading = "Studies")]
     pub sweep: Vec<Sweep>,
     /// Save each run as a row of this CSV file. Repeating the command resumes an interrupted study
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Studies")]
     pub csv: Option<PathBuf>,
     /// Plot the medians and their spread as SVG
-    #[arg(long, value_name = "FILE", group = "figure")]
+    #[arg(long, value_name = "FILE", group = "figure", help_heading = "Figures")]
     pub plot: Option<PathBuf>,
     /// Plot the distribution of a latency as a CDF in SVG, with one line per combination of parameters
-    #[arg(long, value_name = "FILE", group = "figure")]
+    #[arg(long, value_name = "FILE", group = "figure", help_heading = "Figures")]
     pub cdf: Option<PathBuf>,
     /// Plot each request's latency and the throughput over time as SVG, with the faults and the leaders. In a
     /// study, it shows the first seed of each world or combination
-    #[arg(long, value_name = "FILE", group = "figure")]
+    #[arg(long, value_name = "FILE", group = "figure", help_heading = "Figures")]
     pub timeline: Option<PathBuf>,
     /// Ignore the latencies of requests that start before this time, such as 2s [default: `measure.warmup`]
-    #[arg(long, alias = "warm-up", value_name = "TIME", value_parser = parse_us)]
+    #[arg(long, alias = "warm-up", value_name = "TIME", value_parser = parse_us, help_heading = "Studies")]
     pub warmup: Option<u64>,
     /// The plot's title [default: the experiment's]
-    #[arg(long, value_name = "TEXT", requires = "figure")]
+    #[arg(long, value_name = "TEXT", requires = "figure", help_heading = "Figures")]
     pub title: Option<String>,
     /// The label of the x-axis
-    #[arg(long, value_name = "TEXT", requires = "figure")]
+    #[arg(long, value_name = "TEXT", requires = "figure", help_heading = "Figures")]
     pub x_label: Option<String>,
     /// The label of the y-axis
-    #[arg(long, value_name = "TEXT", requires = "figure")]
+    #[arg(long, value_name = "TEXT", requires = "figure", help_heading = "Figures")]
     pub y_label: Option<String>,
     /// The scale of the x-axis
-    #[arg(long, value_name = "SCALE", requires = "figure")]
+    #[arg(long, value_name = "SCALE", requires = "figure", help_heading = "Figures")]
     pub x_scale: Option<Scale>,
     /// The scale of the y-axis
-    #[arg(long, value_name = "SCALE", requires = "figure")]
+    #[arg(long, value_name = "SCALE", requires = "figure", help_heading = "Figures")]
     pub y_scale: Option<Scale>,
     /// Omit the notes below the plot
-    #[arg(long, requires = "figure")]
+    #[arg(long, requires = "figure", help_heading = "Figures")]
     pub no_caption: bool,
     /// The parameter on the x-axis [default: the first --sweep]. Each value of the other parameters gets its
     /// own line
-    #[arg(long, value_name = "KEY", requires = "plot")]
+    #[arg(long, value_name = "KEY", requires = "plot", help_heading = "Figures")]
     pub x: Option<String>,
     /// The metric to tabulate and plot [default: the first in `measure.only`, or else the first latency]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "Studies")]
     pub measure: Option<String>,
 }
 

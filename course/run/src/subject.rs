@@ -3,10 +3,10 @@
 use crate::cargo::layout::{self, Layout};
 use crate::lab::{self, Lab};
 use crate::program::{self, Profile};
-use crate::workspace::Workspace;
+use crate::workspace::{Workspace, is_workspace};
 use anyhow::{Context, Result, ensure};
 use simnet::WorldKind;
-use simnet::text::quoted;
+use simnet::text::{quoted, warn};
 use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -29,6 +29,14 @@ pub trait Subject {
     /// Returns the experiment that replaces a default one which is too large for real processes, if there is one.
     fn real_experiment(&self) -> Option<PathBuf> {
         None
+    }
+    /// Returns an experiment that is small enough to draw, if there is one.
+    fn small_experiment(&self) -> Option<PathBuf> {
+        None
+    }
+    /// Adds to the JSON report of a run what only the tool knows.
+    fn complete_report(&self, line: &str) -> Result<String> {
+        Ok(line.to_owned())
     }
     /// Returns the program that performs the runs, after building it if necessary.
     fn program(&self, workspace: &Workspace, profile: Profile) -> Result<PathBuf>;
@@ -54,7 +62,14 @@ pub fn find(workspace: &Workspace, argument: &str, profile: Profile) -> Result<B
         .with_context(|| format!("cannot read the system file {argument}"))?;
     let name = path.strip_prefix(&workspace.root).unwrap_or(&path).display().to_string();
 
-    let mut directories = vec![built_programs(workspace, profile)];
+    let programs = built_programs(workspace, profile);
+    let warning = other_workspace_warning(workspace, &path, &programs);
+    // A run that cannot start has no report with this warning.
+    if let Some(warning) = &warning {
+        warn(format_args!("warning: {warning}"));
+    }
+
+    let mut directories = vec![programs.clone()];
     directories.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
     // `sudo --preserve-env` keeps this variable, but still replaces the PATH.
     if let Some(environment) = env::var_os("VIRTUAL_ENV") {
@@ -69,8 +84,24 @@ pub fn find(workspace: &Workspace, argument: &str, profile: Profile) -> Result<B
         name,
         path,
         root: workspace.root.clone(),
+        programs,
         search_path,
+        warning,
     }))
+}
+
+/// Returns a warning if the system file at `path` lies in another workspace, whose programs the user may expect.
+fn other_workspace_warning(workspace: &Workspace, path: &Path, programs: &Path) -> Option<String> {
+    let other = path.ancestors().find(|directory| is_workspace(directory))?;
+    if other == workspace.root {
+        return None;
+    }
+    Some(format!(
+        "the system file lies in the workspace {}, but its programs come from {}; \
+         next: to run that workspace's programs, without a sandbox, repeat the command there",
+        other.display(),
+        programs.display()
+    ))
 }
 
 /// Returns the directory of the programs that Cargo has built with `profile`.
@@ -109,6 +140,10 @@ impl Subject for Lab {
         if real.is_file() { Some(real) } else { None }
     }
 
+    fn small_experiment(&self) -> Option<PathBuf> {
+        Some(self.folder.path.join(self.sheet.picture.as_ref()?))
+    }
+
     fn program(&self, workspace: &Workspace, profile: Profile) -> Result<PathBuf> {
         program::build(workspace, self, profile)
     }
@@ -129,8 +164,11 @@ struct System {
     name: String,
     path: PathBuf,
     root: PathBuf,
+    /// The first directory of `search_path`.
+    programs: PathBuf,
     /// The nodes' `PATH`.
     search_path: OsString,
+    warning: Option<String>,
 }
 
 impl Subject for System {
@@ -156,6 +194,15 @@ impl Subject for System {
 
     fn experiment_file(&self, requested: Option<&Path>) -> Option<PathBuf> {
         requested.map(Path::to_owned)
+    }
+
+    fn complete_report(&self, line: &str) -> Result<String> {
+        let mut report: serde_json::Value = serde_json::from_str(line)?;
+        report["outcome"]["programs"] = self.programs.display().to_string().into();
+        if let (Some(warning), Some(notes)) = (&self.warning, report["notes"].as_array_mut()) {
+            notes.push(warning.as_str().into());
+        }
+        Ok(report.to_string())
     }
 
     fn program(&self, _workspace: &Workspace, _profile: Profile) -> Result<PathBuf> {

@@ -112,7 +112,7 @@ fn is_course(folder: &Path) -> bool {
     is_workspace(folder) && folder.join("course").is_dir()
 }
 
-fn is_workspace(folder: &Path) -> bool {
+pub(crate) fn is_workspace(folder: &Path) -> bool {
     files::read(&folder.join("Cargo.toml"))
         .is_ok_and(|text| text.lines().any(|line| line.trim() == "[workspace]"))
 }

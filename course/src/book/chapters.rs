@@ -136,6 +136,7 @@ const FOR_INSTRUCTORS: &[&str] = &[
     "docs/teaching/graders.md",
     "docs/teaching/exams.md",
     "docs/teaching/assignments.md",
+    "docs/teaching/capstone.md",
 ];
 /// The pages on changing the course.
 const FOR_AUTHORS: &[&str] =
@@ -193,12 +194,15 @@ fn contents(workspace: &Workspace) -> Result<Vec<(&'static str, String)>> {
         lab::folders(workspace)?.into_iter().partition(|folder| main_sequence.contains(&folder.number));
     let further_group = if main.is_empty() { "Labs" } else { "Further labs" };
     let primer = Vec::from_iter(primer::folder(workspace));
-    for (group, folders) in [("Main sequence", main), (further_group, further), ("Rust", primer)] {
+    for (group, folders) in [("Rust", primer), ("Main sequence", main)] {
         for folder in folders {
             contents.extend(pages_of(&folder).into_iter().map(|file| (group, file)));
         }
     }
     contents.push(("Your own system", CAPSTONE_PAGE.to_owned()));
+    for folder in further {
+        contents.extend(pages_of(&folder).into_iter().map(|file| (further_group, file)));
+    }
 
     if has_start {
         contents.push(("For students", README.to_owned()));

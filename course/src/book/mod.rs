@@ -2,7 +2,7 @@
 //!
 //! Each chapter becomes one page. `chapters.rs` lists the chapters, `links.rs` resolves their links,
 //! `render.rs` converts Markdown to HTML, and `page.rs` adds the sidebar and navigation. Linked source files
-//! also become pages, and images are copied, so the book is self-contained and needs no server or network.
+//! and traces also become pages, and images are copied, so the book is self-contained and needs no server or network.
 //!
 //! The book is meant for students, unless `--solutions` is given. `audience.rs` decides which files they may
 //! read, and those are shown as a starter has them.
@@ -25,7 +25,8 @@ use course_run::workspace::{Workspace, files};
 use finding::Finding;
 use links::LinkResolver;
 use render::Layout;
-use simnet::text;
+use simnet::page::Explained;
+use simnet::{LabeledTrace, text};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -112,7 +113,11 @@ fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Resu
             text = teach::without_solutions(&file, text)?;
         }
         let path = resolver.path_in_book(&file);
-        files::write(&out.join(format!("{path}.html")), page::source(&file, &path, &text))?;
+        let html = match LabeledTrace::read(&mut text.as_bytes()) {
+            Ok(trace) => simnet::page::render(&Explained::of_labeled(&trace)),
+            Err(_) => page::source(&file, &path, &text),
+        };
+        files::write(&out.join(format!("{path}.html")), html)?;
     }
     for (name, text) in page::files(chapters) {
         files::write(&out.join(name), text)?;

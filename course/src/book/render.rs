@@ -127,6 +127,7 @@ pub fn events<'a>(
         rendered: Rendered::default(),
         headings: 0,
         is_plain_link: false,
+        is_linked_picture: false,
     };
     let mut events = Vec::new();
     for (event, range) in Parser::new_ext(&chapter.text, EXTENSIONS).into_offset_iter() {
@@ -145,6 +146,8 @@ struct Writer<'a> {
     headings: usize,
     /// Whether the current link is rendered as plain text, because its target has no page.
     is_plain_link: bool,
+    /// Whether the current image is a link to the page of its run.
+    is_linked_picture: bool,
 }
 
 impl<'a> Writer<'a> {
@@ -173,8 +176,19 @@ impl<'a> Writer<'a> {
             }
             Event::End(TagEnd::Link) if self.is_plain_link => self.is_plain_link = false,
             Event::Start(Tag::Image { link_type, dest_url, title, id }) => {
+                if let Some(page) = self.page_of_picture(&dest_url, &range) {
+                    self.is_linked_picture = true;
+                    to.push(raw(format!(
+                        "<a href=\"{}\" title=\"Step through this run\">",
+                        escape_html(&page)
+                    )));
+                }
                 let dest_url = self.image(dest_url, &range);
                 to.push(Event::Start(Tag::Image { link_type, dest_url, title, id }));
+            }
+            Event::End(TagEnd::Image) if self.is_linked_picture => {
+                self.is_linked_picture = false;
+                to.extend([event, raw("</a>")]);
             }
             Event::Code(text) => to.push(raw(code(&text))),
             // Wrap tables so that a wide table scrolls by itself instead of widening the page.
@@ -231,6 +245,15 @@ impl<'a> Writer<'a> {
             format!("#{section}")
         } else {
             format!("{}#{section}", to.page)
+        }
+    }
+
+    /// Returns the URL of the interactive page for the image `link`, if a trace of the same name lies beside it.
+    fn page_of_picture(&mut self, link: &str, range: &Range<usize>) -> Option<String> {
+        let trace = format!("{}.jsonl", link.strip_suffix(".svg")?);
+        match self.resolver.find(self.chapter, &trace) {
+            Target::File(_) if self.layout != Layout::Standalone => self.address(&trace, range),
+            _ => None,
         }
     }
 

@@ -1,8 +1,9 @@
-//! `cargo course replay`: draws a recorded trace, reruns a test with one seed, or replays a saved schedule.
+//! `cargo course replay`: draws a recorded trace or the run in a handout, reruns a test with one seed, or replays a saved schedule.
 //!
 //! Replaying a schedule after a code change has three possible outcomes: the invariant is still violated, it
 //! now holds, or the schedule no longer applies because the nodes behave differently.
 
+use crate::handout_dir;
 use crate::testing::failure::{Failure, Sections};
 use crate::testing::graded::{Report, TestRun, Verdict};
 use crate::testing::screen::{self, Room};
@@ -15,7 +16,7 @@ use course_run::{seed, show};
 use simnet::page::Explained;
 use simnet::text;
 use simnet::trace::{Kind, Trace};
-use simnet::{Scenario, Violation};
+use simnet::{LabeledTrace, Scenario, Violation};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::BufRead;
@@ -24,7 +25,7 @@ use std::path::{Path, PathBuf};
 /// The arguments of `replay`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// A trace file, a scenario file, or (with --test) a lab
+    /// A trace file, a scenario file, or a lab. Without --test, a lab stands for the recorded run in its handout
     #[arg(value_name = "FILE|LAB")]
     what: String,
     /// The graded test to rerun
@@ -73,17 +74,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return rerun_test(args, workspace, test);
     }
     if !path.is_file() {
-        if let Ok(lab) = lab::find_folder(workspace, &args.what) {
-            bail!(
-                "no test was given for lab {}; next: cargo course replay {:02} --test NAME --seed N (a failing test \
-                 prints the whole command)",
-                lab.name,
-                lab.number
-            );
+        if lab::find_folder(workspace, &args.what).is_ok() {
+            return replay_picture(args, workspace, &lab::find(workspace, &args.what)?);
         }
         bail!(
-            "`{}` is not a file; expected a trace (target/course/runs/….jsonl), a scenario (target/failures/…/….txt) or a lab with \
-             --test; next: cargo course run LAB",
+            "`{}` is not a file; expected a trace (target/course/runs/….jsonl), a scenario (target/failures/…/….txt) or a lab; \
+             next: cargo course run LAB",
             args.what
         );
     }
@@ -91,7 +87,30 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let command = format!("cargo course replay {}", workspace.quoted_path(&path));
     show::out(&diagram(&trace, &args.size));
     let files = write_pages(args, workspace, &trace, &path, None, &command)?;
-    show::out(&last_screen("", violation_in(&trace, &path).as_ref(), &files));
+    show::out(&last_screen("", violation_in(&trace.trace, &path).as_ref(), &files));
+    Ok(0)
+}
+
+/// Draws the recorded run behind the picture in a lab's handout. This builds nothing, so the lab may be unsolved.
+fn replay_picture(args: &Args, workspace: &Workspace, lab: &Lab) -> Result<u8> {
+    let path = lab.folder.path.join(handout_dir::prefix(lab)).join(handout_dir::TRACE_FILE);
+    if !path.is_file() {
+        bail!(
+            "the handout of lab {} has no recorded run; next: cargo course run {1}, or cargo course replay {1} --test NAME \
+             (a failing test prints the whole command)",
+            lab.folder.name,
+            lab.short()
+        );
+    }
+
+    let trace = picture::read(&path)?;
+    show::out(&diagram(&trace, &args.size));
+    show::out(
+        "This is the handout's run, recorded with the reference solution. Open the page to step through it.\n",
+    );
+    let command = format!("cargo course replay {}", lab.short());
+    let page_name = PathBuf::from(format!("{}-handout", lab.folder.name));
+    show::out(&write_pages(args, workspace, &trace, &workspace.target().join(page_name), None, &command)?);
     Ok(0)
 }
 
@@ -249,10 +268,11 @@ fn replay_scenario(args: &Args, workspace: &Workspace, path: &Path) -> Result<u8
 }
 
 /// Formats a trace's space-time diagram, followed by its event count and commit.
-fn diagram(trace: &Trace, size: &Size) -> String {
+fn diagram(labeled: &LabeledTrace, size: &Size) -> String {
+    let trace = &labeled.trace;
     let commit = &trace.header.commit;
     let commit = if commit.is_empty() { String::new() } else { format!(", commit {commit}") };
-    format!("\n{}\n{}{commit}\n", picture::draw(trace, size), show::count(trace.events.len(), "event"))
+    format!("\n{}\n{}{commit}\n", picture::draw(labeled, size), show::count(trace.events.len(), "event"))
 }
 
 /// Writes the HTML viewer for a trace, and the SVG diagram if requested. Returns lines with their paths.
@@ -261,7 +281,7 @@ fn diagram(trace: &Trace, size: &Size) -> String {
 fn write_pages(
     args: &Args,
     workspace: &Workspace,
-    trace: &Trace,
+    trace: &LabeledTrace,
     path: &Path,
     test: Option<&str>,
     command: &str,
@@ -271,7 +291,7 @@ fn write_pages(
         Some(name) if workspace.has_sources() => workspace.target().join("course/runs").join(name),
         _ => next_to_trace,
     };
-    let run = Explained::of(trace).replayed_by(command);
+    let run = Explained::of_labeled(trace).replayed_by(command);
     let run = if let Some(test) = test { run.in_test(test) } else { run };
     picture::write_page(&run, &page)?;
     let page = workspace.shown(&page);

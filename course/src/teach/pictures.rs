@@ -1,5 +1,5 @@
-//! `cargo course pictures`: regenerates the diagrams in each lab's handout by running the lab's
-//! program.
+//! `cargo course pictures`: regenerates the diagrams in each lab's handout, and the trace behind them, by running
+//! the lab's program.
 
 use crate::book::finding::Finding;
 use crate::handout_dir;
@@ -8,9 +8,9 @@ use course_run::lab::Lab;
 use course_run::program::{self, Ended, Profile, Run};
 use course_run::workspace::{Workspace, files};
 use course_run::{picture, run, show, spacetime};
+use simnet::LabeledTrace;
 use simnet::WorldKind;
 use simnet::lab::experiment;
-use simnet::trace::Trace;
 use std::path::PathBuf;
 
 /// The name of the complete diagram.
@@ -24,7 +24,7 @@ pub struct Args {
     /// The labs: `7`, `07-paxos` or `paxos` [default: all whose lab.toml sets `picture`]
     #[arg(value_name = "LAB")]
     labs: Vec<String>,
-    /// Write nothing, and fail if a diagram is out of date
+    /// Write nothing, and fail if a diagram or its trace is out of date
     #[arg(long)]
     check: bool,
 }
@@ -35,7 +35,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let labs = super::named_labs(workspace, &args.labs, has_diagram)?;
     let mut is_up_to_date = true;
     for lab in &labs {
-        let (trace, title) = recorded(workspace, lab)?;
+        let (mut labeled, title) = recorded(workspace, lab)?;
+        // The file must change only when the run does.
+        labeled.trace.header.commit.clear();
+        let mut lines = Vec::new();
+        labeled.write(&mut lines)?;
+        is_up_to_date &= update(lab, handout_dir::TRACE_FILE, &String::from_utf8(lines)?, args)?;
+
+        let trace = labeled.for_diagram();
         let svg = spacetime::draw(&trace, title.as_deref());
         is_up_to_date &= update(lab, RUN_FILE, &svg, args)?;
 
@@ -48,13 +55,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(u8::from(!is_up_to_date))
 }
 
-/// Writes `svg` to `file` beside the lab's pages or, with `--check`, reports a difference. Returns whether the
+/// Writes `text` to `file` beside the lab's pages or, with `--check`, reports a difference. Returns whether the
 /// file is now up to date.
-fn update(lab: &Lab, file: &str, svg: &str, args: &Args) -> Result<bool> {
+fn update(lab: &Lab, file: &str, text: &str, args: &Args) -> Result<bool> {
     let file = format!("{}{file}", handout_dir::prefix(lab));
     let name = lab.file(&file);
     let path = lab.folder.path.join(&file);
-    if lab.read(&file).is_some_and(|existing| existing == svg) {
+    if lab.read(&file).is_some_and(|existing| existing == text) {
         show::out(&format!("{name}: up to date\n"));
     } else if args.check {
         let next = format!("cargo course pictures {}", lab.short());
@@ -63,14 +70,14 @@ fn update(lab: &Lab, file: &str, svg: &str, args: &Args) -> Result<bool> {
         show::out(&Finding::new(name, 1, found, expected, next).to_string());
         return Ok(false);
     } else {
-        files::write(&path, svg)?;
+        files::write(&path, text)?;
         show::out(&format!("{name}: written\n"));
     }
     Ok(true)
 }
 
 /// Simulates the experiment that `picture` in `lab.toml` names, and returns its trace and title.
-pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(Trace, Option<String>)> {
+pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(LabeledTrace, Option<String>)> {
     let Some(experiment_path) = &lab.sheet.picture else {
         if !lab.sheet.worlds.contains(&WorldKind::Sim) {
             bail!(

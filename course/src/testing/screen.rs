@@ -68,7 +68,7 @@ pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
     let events = match &trace {
         Some(trace) => {
             let color = terminal::use_color(&stdout());
-            diagram::excerpt(trace, &Options { width, color, max_lines: Some(event_lines) })
+            diagram::excerpt(&trace.for_diagram(), &Options { width, color, max_lines: Some(event_lines) })
         }
         None => shorten(&parts.rest, event_lines),
     };

@@ -8,7 +8,7 @@ pub mod from_clone;
 pub mod git;
 mod hand_edits;
 pub mod merge;
-mod own_packages;
+pub mod own_packages;
 mod solving;
 
 use crate::learn::solved::Solved;

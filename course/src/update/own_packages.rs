@@ -1,6 +1,6 @@
 //! Keeps a student's own packages in the workspace when an update changes the root `Cargo.toml`.
 //!
-//! `cargo new` and `starter --add` both edit the line `members = […]`, which a merge of lines reports as a conflict.
+//! `cargo new` and `starter --add` both edit the list `members`, which a merge of lines can report as a conflict.
 //! So the student's entries move into the course's new version first, and only the other changes are merged by lines.
 
 use crate::tree::File;
@@ -59,6 +59,19 @@ pub fn carry_over(root: &Path, base: &File, own: &File, new: &File) -> Option<Ma
     Some(Manifests { own: own_manifest.to_string().into(), new: new_manifest.to_string().into() })
 }
 
+/// Formats a list of packages with one on each line, so that git can merge a student's new package with a new lab.
+pub fn package_list(paths: &[String]) -> Item {
+    let mut list = Array::from_iter(paths);
+    for path in list.iter_mut() {
+        path.decor_mut().set_prefix("\n    ");
+    }
+    if !list.is_empty() {
+        list.set_trailing_comma(true);
+        list.set_trailing("\n");
+    }
+    toml_edit::value(list)
+}
+
 fn parse(file: &File) -> Option<DocumentMut> {
     file.text()?.replace("\r\n", "\n").parse().ok()
 }
@@ -89,7 +102,7 @@ fn move_additions(
             merged.push(path.clone());
         }
     }
-    *new.entry(key).or_insert(Item::None) = toml_edit::value(Array::from_iter(merged));
+    *new.entry(key).or_insert(Item::None) = package_list(&merged);
     match base.get(key) {
         Some(list) => *own.entry(key).or_insert(Item::None) = list.clone(),
         None => _ = own.remove(key),

@@ -14,7 +14,7 @@ cat >"$trace" <<EOF
 {"simnet_trace":1,"lab":"01-counter","seed":$seed,"world":"sim","nodes":["a","<b>"],"run":"Counting & losing"}
 {"at":0,"seq":0,"kind":"send","node":"a","peer":"<b>","id":1,"name":"Step","body":{"by":$seed}}
 {"at":1000,"seq":1,"kind":"deliver","node":"<b>","peer":"a","id":1,"name":"Step"}
-{"at":1000,"seq":2,"kind":"send","node":"<b>","peer":"a","id":2,"name":"Sum","body":{"is":1}}
+{"at":1000,"seq":2,"kind":"send","node":"<b>","peer":"a","id":2,"name":"Sum","body":{"is":1},"label":"so far 1"}
 {"at":1500,"seq":3,"kind":"drop","node":"<b>","peer":"a","id":2,"name":"Sum","why":"lossy link"}
 {"at":2000,"seq":4,"kind":"crash","node":"a"}
 {"at":3000,"seq":5,"kind":"restart","node":"a"}
@@ -83,6 +83,40 @@ fn outdated_diagram_is_reported() {
     assert!(course.read("01-counter/run.svg") == before, "--check writes nothing");
     pictures(&["counter"]).expect(0, &["01-counter/run.svg: written\n"]);
     assert!(course.read("01-counter/run.svg").contains("by=6"));
+}
+
+#[test]
+fn recorded_run_is_replayed_and_linked_without_a_build() {
+    let (course, program) = course();
+    course.course(&["replay", "01"]).expect(2, &["has no recorded run"]);
+    course.course_with_program(&program, &["pictures"]).expect(0, &["01-counter/run.jsonl: written\n"]);
+    course.write("01-counter/README.md", "# Counter\n\n![A run](run.svg)\n");
+    course.write("01-counter/src/lib.rs", "this does not compile");
+
+    let replay = course.course(&["replay", "01"]);
+    course.course(&["book"]).expect(0, &[]);
+
+    replay.expect(0, &["Sum so far 1", "page: target/course/runs/01-counter-handout.html\n"]);
+    assert!(course.read("01-counter/run.svg").contains("so far 1"));
+    assert!(course.read("target/book/01-counter.html").contains("<a href=\"01-counter/run.jsonl.html\""));
+    assert!(course.read("target/book/01-counter/run.jsonl.html").contains(r#""summary":"so far 1""#));
+}
+
+#[test]
+fn large_passing_run_names_a_small_one() {
+    let (course, program) = course();
+    let timers = r#"$(seq -f '{"at":4000,"seq":%g,"kind":"timer","node":"a","name":"Tick"}' 6 300)"#;
+    write_script(&course.path("program"), &PROGRAM.replace("\nEOF", &format!("\n{timers}\nEOF")));
+
+    let plain = course.course_with_program(&program, &["run", "01"]);
+    let with_lines = course.course_with_program(&program, &["run", "01", "--lines", "200"]);
+
+    plain.expect(
+        0,
+        &["passed", "--page", "cargo course run 01 --experiment 01-counter/experiments/steps.toml"],
+    );
+    assert!(!plain.stdout.contains("Tick"), "{}", plain.stdout);
+    with_lines.expect(0, &["timer Tick", "lines omitted"]);
 }
 
 /// Returns a course whose lab has an `[overview]` with `rows`, and the path of the fake binary.
@@ -186,4 +220,29 @@ fn replay_with_svg_requires_a_seed() {
     course
         .course(&["replay", "01", "--test", "part_a_counts_every_step", "--svg", "x.svg"])
         .expect_usage_error(&["--svg draws one run of a test; add --seed N"]);
+}
+
+#[test]
+fn real_labs_pictures_are_readable_at_100_columns() {
+    for (lab, label) in [
+        ("00-sockets", r#"Request id=1 Append("k0", "c1.0;")"#),
+        ("01-zmq", "Found pub1 [light]"),
+        ("05-kademlia", "Nodes [n2 n4]"),
+        ("06-coordination", r#"create /foo-1 "bar" ephemeral"#),
+        ("07-paxos", "Accept ballot=1.1 value=red"),
+        ("08-mcast", "ODATA sqn=2 trail=0"),
+        ("09-vsr", "StartView view=0.1 log=[1]"),
+        ("10-raft", "AppendEntries term=1 prev=0.0 entries=[1.1]"),
+        ("11-channels", r#"Deliver "2.1""#),
+        ("12-pubsub", "Sample humidity number=1 value=36 of pub1"),
+    ] {
+        let trace = format!("{}/../{lab}/handout/run.jsonl", env!("CARGO_MANIFEST_DIR"));
+
+        let output = Fixture::new().course(&["replay", &trace, "--width", "100", "--lines", "0"]);
+
+        output.expect(0, &[label]);
+        let messages: Vec<&str> = output.stdout.lines().filter(|line| line.contains(['→', '─'])).collect();
+        let cut = messages.iter().filter(|line| line.contains('…')).count();
+        assert!(cut * 20 <= messages.len(), "{cut} of {} lines are cut:\n{}", messages.len(), output.stdout);
+    }
 }

@@ -36,11 +36,49 @@ fn printed_times_give_exact_latencies_and_no_verdict() {
     let course = system(&client(script), "hold = { get = '1500us..1500us', failed = '1..1' }");
 
     let output = run(&course, &["--operations", "o.csv", "--timeline", "t.svg"]);
-    output.expect(0, &["System s.toml, world local, seed 7: finished", "nothing was checked"]);
+    output.expect(0, &["System s.toml, world local, seed 7: finished", "target/debug"]);
+    assert!(!output.stdout.contains("nothing was checked"), "{}", output.stdout);
     assert!(!output.stdout.contains("held") && !output.stdout.contains("passed"), "{}", output.stdout);
     assert!(course.read("o.csv").contains(",1500,ok\n"));
     assert!(course.read("t.svg").contains("1 operation completed, and 1 did not"));
     assert_eq!(course.read("target/course/runs/s-local-7.logs/c.log"), "hello\n");
+}
+
+#[test]
+fn run_without_a_bound_says_so() {
+    let course = system(&client("echo @value answer 42"), "");
+
+    run(&course, &[]).expect(0, &["nothing was checked"]);
+}
+
+#[test]
+fn report_ends_with_the_error_of_a_failed_program() {
+    let fails =
+        "echo @value size 1; echo Error: no space; echo Stack backtrace:; seq -f '%4g: frame' 20; exit 1";
+    let waits = server("w", "echo @start get 1; touch started; sleep 600") + "ready = 'test -e started'\n";
+    let course = system(&(waits + &client(fails)), "hold = { put = '..1s' }");
+
+    let output = run(&course, &[]);
+
+    output.expect(3, &["\nc has failed (exit status: 1)\n"]);
+    assert!(output.stdout.ends_with("ends with:\n  Error: no space\n"), "{}", output.stdout);
+    assert!(!output.stdout.contains("final_wait"), "{}", output.stdout);
+}
+
+#[test]
+fn bound_on_a_failover_that_never_happens_is_not_met() {
+    let course = system(&client("echo @value answer 42"), "hold = { failover = '..1s' }");
+
+    run(&course, &[]).expect(1, &["bound not met: no leader was replaced"]);
+}
+
+#[test]
+fn file_of_another_workspace_gets_a_warning() {
+    let student = system(&client("echo @value answer 42"), "");
+
+    let output = Fixture::new().course(&["run", student.path("s.toml").to_str().unwrap()]);
+
+    output.expect(0, &["warning: the system file lies in the workspace"]);
 }
 
 #[test]

@@ -26,7 +26,7 @@ pub use campaign::{Campaign, Trial};
 pub use campaign::{explorer, shard, shrink};
 pub use explain::{diagram, page, trace};
 #[doc(hidden)]
-pub use explain::{record, world_kind::WorldKind};
+pub use explain::{labels, record, world_kind::WorldKind};
 pub use judge::monitor::{Coverage, Judgement, Monitor, MonitorEvent, Nodes, Violation};
 #[doc(hidden)]
 pub use judge::panics;

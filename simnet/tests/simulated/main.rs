@@ -12,6 +12,7 @@ mod fault_effects;
 mod faults;
 mod hubs;
 mod in_flight;
+mod labels;
 mod large_clusters;
 mod linearizability;
 mod orders;

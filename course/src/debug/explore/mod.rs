@@ -4,6 +4,7 @@
 //! code. [`session`] executes the user's commands, which come from the [`terminal`] or from a [`page`].
 
 mod http;
+mod labels;
 mod log_table;
 mod page;
 mod session;

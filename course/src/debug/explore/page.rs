@@ -2,10 +2,11 @@
 
 use super::http::{Request, Server};
 use super::session::Session;
-use super::stale;
+use super::{labels, stale};
 use anyhow::{Context, Result};
 use course_run::show;
 use serde_json::json;
+use simnet::LabeledTrace;
 use simnet::page::{self, Explained};
 use simnet::trace::Trace;
 use std::sync::{Mutex, PoisonError};
@@ -55,15 +56,16 @@ fn view(session: &Session<'_>, remark: Option<String>) -> Result<String> {
         changed_entries.push(session.changed_entries(index));
     }
 
+    let trace = LabeledTrace::read(&mut position.trace.as_bytes())?;
     let state = json!({
         "title": session.lab.title(), "remark": remark,
         "task": session.task, "goal": session.origin.goal(), "solved": session.is_solved(),
         "violation": position.violation, "unknown": position.unknown, "now": position.now_us,
         "nodes": position.nodes, "changed": changed, "changed_entries": changed_entries,
-        "messages": position.messages, "stale": stale::copies(position)?,
+        "messages": position.messages, "labels": labels::of_messages(position, &trace),
+        "stale": stale::copies(position)?,
         "timers": position.timers, "partition": position.partition,
         "tree": session.tree.nodes, "current": session.current,
     });
-    let trace = Trace::read(position.trace.as_bytes())?;
-    Ok(format!("{{\"state\":{state},\"data\":{}}}", page::run_json(&Explained::of(&trace))))
+    Ok(format!("{{\"state\":{state},\"data\":{}}}", page::run_json(&Explained::of_labeled(&trace))))
 }

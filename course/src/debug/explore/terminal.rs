@@ -1,17 +1,18 @@
 //! The explorer in a terminal. It also reads its commands from a pipe.
 
 use super::session::{COMMANDS, Session};
-use super::{log_table, stale};
+use super::{labels, log_table, stale};
 use anyhow::{Context, Result, ensure};
 use console::Style;
 use course_run::picture::{self, Size};
 use course_run::show;
 use serde_json::json;
+use simnet::LabeledTrace;
 use simnet::explorer::{InFlight, NodeSummary, Position};
 use simnet::lab::result::terminal;
 use simnet::report::{INVARIANT_VIOLATED, UNDECIDED};
 use simnet::text::{self, plural, sanitize, warn};
-use simnet::trace::{Kind, Trace};
+use simnet::trace::Kind;
 use std::io::{BufRead, IsTerminal, stdin, stdout};
 
 /// How many of the diagram's last lines are shown after each step.
@@ -112,8 +113,8 @@ fn respond(session: &mut Session<'_>, line: &str) -> Result<String> {
     })
 }
 
-fn trace(session: &Session<'_>) -> Result<Trace> {
-    Ok(Trace::read(session.position.trace.as_bytes())?)
+fn trace(session: &Session<'_>) -> Result<LabeledTrace> {
+    Ok(LabeledTrace::read(&mut session.position.trace.as_bytes())?)
 }
 
 fn paint(style: Style, text: impl std::fmt::Display) -> String {
@@ -138,7 +139,7 @@ fn screen(session: &Session<'_>, remark: Option<&str>) -> Result<String> {
         lines.push(format!("{} {} (`heal` ends it)", heading("Partition"), sides.join(" | ")));
     }
     if position.violation.is_none() {
-        lines.extend(choices(position)?);
+        lines.extend(choices(position, &trace(session)?)?);
     }
 
     lines.push(String::new());
@@ -166,7 +167,8 @@ fn screen(session: &Session<'_>, remark: Option<&str>) -> Result<String> {
 
 /// Draws the node names and the last lines of the diagram. The violation is left to the verdict.
 fn diagram_end(session: &Session<'_>) -> Result<String> {
-    let mut trace = trace(session)?;
+    let mut labeled = trace(session)?;
+    let trace = &mut labeled.trace;
     let first_shown = trace.events.len().saturating_sub(DIAGRAM_EVENTS);
     // Of the earlier events, the diagram needs only the nodes' statuses and the sends of later deliveries.
     for (index, event) in std::mem::take(&mut trace.events).into_iter().enumerate() {
@@ -180,7 +182,7 @@ fn diagram_end(session: &Session<'_>) -> Result<String> {
         }
     }
 
-    let diagram = picture::draw(&trace, &Size::lines(0));
+    let diagram = picture::draw(&labeled, &Size::lines(0));
     let mut lines = diagram.lines().skip_while(|line| !line.is_empty()).skip(1);
     let header = lines.next().unwrap_or_default();
     let rows: Vec<&str> = lines.filter(|line| *line != header && !line.is_empty()).collect();
@@ -238,7 +240,7 @@ fn status(node: &NodeSummary) -> Option<String> {
 }
 
 /// Lists the messages in flight and the timers, numbered as [`Session::execute`] expects.
-fn choices(position: &Position) -> Result<Vec<String>> {
+fn choices(position: &Position, labeled: &LabeledTrace) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     let stale_copies = stale::copies(position)?;
     if stale_copies.iter().any(|copies| *copies > 0) {
@@ -246,8 +248,9 @@ fn choices(position: &Position) -> Result<Vec<String>> {
     } else if !position.messages.is_empty() {
         lines.push(heading("In flight"));
     }
+    let texts = labels::of_messages(position, labeled);
     for (index, message) in position.messages.iter().enumerate() {
-        lines.push(choice(index + 1, &describe_message(message, stale_copies[index])));
+        lines.push(choice(index + 1, &describe_message(message, &texts[index], stale_copies[index])));
     }
 
     if !position.timers.is_empty() {
@@ -264,7 +267,7 @@ fn choice(number: usize, description: &str) -> String {
     text::truncate(&format!("{number:>4}  {}", sanitize(description)), terminal::width())
 }
 
-fn describe_message(message: &InFlight, stale_copies: usize) -> String {
+fn describe_message(message: &InFlight, label: &str, stale_copies: usize) -> String {
     let mut text = format!("{}→{}", message.from, message.to);
     if message.ids.len() > 1 {
         text += &format!(" ({} copies)", message.ids.len());
@@ -276,7 +279,7 @@ fn describe_message(message: &InFlight, stale_copies: usize) -> String {
     } else if stale_copies > 0 {
         text += &format!(" ({stale_copies} stale)");
     }
-    format!("{text} {}", message.text)
+    format!("{text} {label}")
 }
 
 fn whole_state(node: &NodeSummary) -> String {

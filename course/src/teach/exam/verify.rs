@@ -51,7 +51,7 @@ pub fn run(workspace: &Workspace, labs: &[(Lab, Vec<Question>)]) -> Result<u8> {
             checked += 1;
             let drawn = match run.of(workspace, lab, program)? {
                 Ended::Reported { .. } => {
-                    diagram::render(&picture::read(&workspace.root.join(&*trace))?, &OPTIONS)
+                    diagram::render(&picture::read(&workspace.root.join(&*trace))?.for_diagram(), &OPTIONS)
                 }
                 Ended::Refused { .. } => String::new(),
             };

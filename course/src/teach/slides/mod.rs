@@ -95,7 +95,7 @@ fn write_trace_viewer(
     let (trace, _) = pictures::recorded(workspace, lab)?;
     let name = format!("{}-run.html", lab.folder.name);
     let replay = format!("cargo course run {} --experiment {}", lab.short(), lab.file(experiment));
-    picture::write_page(&Explained::of(&trace).replayed_by(&replay), &out.join(&name))?;
+    picture::write_page(&Explained::of_labeled(&trace).replayed_by(&replay), &out.join(&name))?;
     Ok(name)
 }
 

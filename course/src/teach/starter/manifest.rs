@@ -16,6 +16,7 @@
 use crate::prebuilt::WORKSPACE_HACK;
 use crate::tree::{self, Tree};
 use crate::update::STARTER_VERSION;
+use crate::update::own_packages::package_list;
 use anyhow::{Context, Result, ensure};
 use course_run::lab::Folder;
 use std::path::Path;
@@ -138,7 +139,7 @@ pub fn set_members(manifest: &mut DocumentMut, members: &[String]) -> Result<()>
         if key == "members" || workspace.contains_key(key) {
             // Remove the key first to drop its comment, which describes the complete workspace.
             workspace.remove(key);
-            workspace.insert(key, value(Array::from_iter(paths)));
+            workspace.insert(key, package_list(paths));
         }
     }
 
@@ -172,7 +173,7 @@ pub fn remove_default_member(manifest: &mut DocumentMut, member: &str) -> Result
     let workspace = ensure_table(manifest, "workspace")?;
     let mut members = default_members(&strings(workspace.get("members")));
     members.retain(|path| path != member);
-    workspace.insert("default-members", value(Array::from_iter(members)));
+    workspace.insert("default-members", package_list(&members));
     Ok(())
 }
 

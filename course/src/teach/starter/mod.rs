@@ -168,6 +168,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let page = summary(&args.out, count, &labs, &requested, &missing, route.as_ref());
     show::out(&page);
+    if args.submission.is_some() {
+        show::out(
+            "\nThese commands run the student's code without a sandbox; `cargo course grade` has one.\n",
+        );
+    }
     Ok(0)
 }
 

@@ -4,10 +4,10 @@
 use super::repeat::{Outcome, Repetition, attempt_quietly};
 use super::shrink::{Budget, Limit, ShrinkResult, shrink};
 use super::trial::{Attempt, Test, attempt};
-use super::{Campaign, Trial, failures_dir, prints, write_trace};
+use super::{Campaign, Trial, failures_dir, prints};
 use crate::explain::diagram;
+use crate::explain::labels::LabeledTrace;
 use crate::explain::page::{self, Explained};
-use crate::explain::trace::Trace;
 use crate::judge::monitor::Violation;
 use crate::judge::{panics, work_limit};
 use crate::sim::scenario::Scenario;
@@ -28,7 +28,7 @@ struct ShrunkRun {
     /// A sentence that states how much of the original run remains.
     summary: String,
     violation: Violation,
-    trace: Trace,
+    trace: LabeledTrace,
     /// The run as a scenario (editable text that replays it), if an explicit list of steps reproduces the
     /// failure.
     scenario: Option<Scenario>,
@@ -60,7 +60,7 @@ impl Campaign<'_> {
             lines.push_str(&repetition.report_lines(&self.replay_command(seed)));
             let Some(trace) = trace else { return format!("{violation}\n{lines}") };
             let path = failures_dir(&self.id.lab).join(format!("{}-{seed}.jsonl", self.id.test));
-            lines.push_str(&file_line("trace", &path, write_trace(&trace, &path)));
+            lines.push_str(&file_line("trace", &path, trace.save(&path)));
             if !has_details {
                 return format!("{violation}\n{lines}");
             }
@@ -85,19 +85,19 @@ impl Campaign<'_> {
     }
 
     /// Returns the violation and the trace of a recorded run, if it violates the invariant named `rule`.
-    fn failing_trace<'a>(&self, recorded: &'a Attempt, rule: &str) -> Option<(&'a Violation, Trace)> {
+    fn failing_trace<'a>(&self, recorded: &'a Attempt, rule: &str) -> Option<(&'a Violation, LabeledTrace)> {
         let sim = recorded.as_ref().ok()?;
         let violation = sim.results().violation?;
         if violation.rule != rule {
             return None;
         }
-        Some((violation, sim.trace(&self.id.lab)?))
+        Some((violation, sim.labeled_trace(&self.id.lab)?))
     }
 
     /// Writes the files of the shrunk run and the page, and appends their paths and a space-time diagram to `text`.
     fn append_details(
         &self,
-        original: &Trace,
+        original: &LabeledTrace,
         seed: u64,
         shrunk: Option<&ShrunkRun>,
         repetition: &Repetition,
@@ -106,7 +106,7 @@ impl Campaign<'_> {
         let directory = failures_dir(&self.id.lab);
         let name = format!("{}-{seed}", self.id.test);
         let replay = self.replay_command(seed);
-        let mut page = Explained::of(original).in_test(&self.id.test);
+        let mut page = Explained::of_labeled(original).in_test(&self.id.test);
         if *repetition == Repetition::Same {
             page = page.replayed_by(&replay);
         }
@@ -116,8 +116,8 @@ impl Campaign<'_> {
         if let Some(shrunk) = shrunk {
             if shrunk.is_shorter {
                 let path = directory.join(format!("{name}-short.jsonl"));
-                text.push_str(&file_line("shortened", &path, write_trace(&shrunk.trace, &path)));
-                page = page.shrunk_to(&shrunk.trace, std::slice::from_ref(&shrunk.summary));
+                text.push_str(&file_line("shortened", &path, shrunk.trace.save(&path)));
+                page = page.shrunk_to_labeled(&shrunk.trace, std::slice::from_ref(&shrunk.summary));
                 drawn = &shrunk.trace;
                 caption = format!("\n{}.\n", shrunk.summary);
             }
@@ -134,7 +134,7 @@ impl Campaign<'_> {
         text.push_str(&file_line("page", &path, page::write(&page, &path)));
 
         let options = diagram::Options { max_lines: Some(MAX_DIAGRAM_LINES), ..diagram::Options::default() };
-        text.push_str(&format!("{caption}\n{}", diagram::render(drawn, &options)));
+        text.push_str(&format!("{caption}\n{}", diagram::render(&drawn.for_diagram(), &options)));
     }
 
     /// Returns the sentence that says how to run the scenario at `path` again.
@@ -190,7 +190,7 @@ impl Campaign<'_> {
             lab: Some(self.id.lab.clone()),
             test: Some(self.id.test.clone()),
             seed,
-            nodes: trace.header.nodes.clone(),
+            nodes: trace.trace.header.nodes.clone(),
             script: (**script).clone(),
             campaign: if self.number() > 1 { Some(self.number()) } else { None },
             ..Scenario::default()

@@ -35,7 +35,7 @@ pub use test_id::TestId;
 pub(crate) use trial::RunMode;
 pub use trial::Trial;
 
-use crate::explain::trace::Trace;
+use crate::explain::labels::LabeledTrace;
 use crate::node::process::Process;
 use crate::sim::{Run, Sim};
 use report::Runs;
@@ -275,10 +275,10 @@ impl<'a> Campaign<'a> {
     }
 
     /// Returns the trace of a recorded run, and writes it to `SIMNET_TRACE` if that is set.
-    fn save_trace(&self, sim: &dyn Run) -> Option<Trace> {
-        let trace = sim.trace(&self.id.lab)?;
+    fn save_trace(&self, sim: &dyn Run) -> Option<LabeledTrace> {
+        let trace = sim.labeled_trace(&self.id.lab)?;
         if let Some(to) = &self.settings.trace {
-            write_trace(&trace, to).unwrap_or_else(|why| panic!("could not write {}: {why}", to.display()));
+            trace.save(to).unwrap_or_else(|why| panic!("could not write {}: {why}", to.display()));
         }
         Some(trace)
     }

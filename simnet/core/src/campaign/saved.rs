@@ -5,7 +5,7 @@ use super::explorer::{self, Request};
 use super::trial::{Test, attempt};
 use super::{Campaign, Report, RunMode, Trial};
 use crate::explain::diagram;
-use crate::explain::trace::Trace;
+use crate::explain::labels::LabeledTrace;
 use crate::sim::position::Position;
 use crate::sim::scenario::{End, Scenario};
 use crate::text;
@@ -51,7 +51,7 @@ impl Campaign<'_> {
             End::Broken(violation) => violation.to_string(),
             End::Deviated(deviation) => deviation.to_string(),
         };
-        let diagram = trace.map(|trace| diagram::render(&trace, &diagram::Options::default()));
+        let diagram = trace.map(|trace| diagram::render(&trace.for_diagram(), &diagram::Options::default()));
         let trace_line = self.settings.trace.as_ref().map(|path| format!("  trace: {}\n", path.display()));
         panic!(
             "{reason}\n  scenario: {shown}\n{}\n{}",
@@ -101,7 +101,8 @@ impl Campaign<'_> {
             let response = Request { with_assertions: true, ..Request::default() }.answer(&scenario, test);
             if let Ok(Position { violation: Some(violation), trace, .. }) = response {
                 let options = diagram::Options { max_lines: Some(60), ..diagram::Options::default() };
-                let diagram = Trace::read(trace.as_bytes()).map(|trace| diagram::render(&trace, &options));
+                let diagram = LabeledTrace::read(&mut trace.as_bytes())
+                    .map(|trace| diagram::render(&trace.for_diagram(), &options));
                 let path = std::path::absolute(&path).unwrap_or(path);
                 let explore = self.id.explore_line(&path);
                 panic!(

@@ -1,8 +1,8 @@
 //! The result of model checking, and the report that a program's `check` command prints.
 
-use crate::campaign::write_trace;
 use crate::explain::diagram;
-use crate::explain::trace::Trace;
+use crate::explain::labels::LabeledTrace;
+use crate::explain::trace::{Event, Trace};
 use crate::judge::monitor::Violation;
 use crate::judge::report::{INVARIANT_VIOLATED, UNDECIDED, print_line};
 use std::io;
@@ -38,6 +38,17 @@ impl Answer {
     /// # Errors
     /// Fails if the trace cannot be written.
     pub fn print(&self, took: Duration, trace: Option<&Path>) -> io::Result<u8> {
+        self.print_labeled(took, trace, &|_| None)
+    }
+
+    /// Like [`print`](Self::print), and asks `label_of` for the label of each event of a counterexample.
+    #[doc(hidden)]
+    pub fn print_labeled(
+        &self,
+        took: Duration,
+        trace: Option<&Path>,
+        label_of: &dyn Fn(&Event) -> Option<String>,
+    ) -> io::Result<u8> {
         let per_second = self.states as u128 * 1_000_000 / took.as_micros().max(1);
         print_line(format_args!(
             "states={} unique={} depth={} time={}.{:02} s ({per_second} states/s)",
@@ -54,10 +65,12 @@ impl Answer {
         }
         match &self.broken {
             Some((violation, schedule)) => {
-                print_line(format_args!("\n{}", diagram::render(schedule, &diagram::Options::default())))?;
+                let schedule = LabeledTrace::new(schedule.clone(), label_of);
+                let drawn = diagram::render(&schedule.for_diagram(), &diagram::Options::default());
+                print_line(format_args!("\n{drawn}"))?;
                 print_line(violation)?;
                 if let Some(path) = trace {
-                    write_trace(schedule, path)?;
+                    schedule.save(path)?;
                     print_line(format_args!("  trace: {}", path.display()))?;
                 }
                 Ok(INVARIANT_VIOLATED)

@@ -3,6 +3,7 @@
 //! **Invariant:** recording does not change a run.
 
 pub mod diagram;
+pub mod labels;
 pub mod page;
 pub mod record;
 pub mod trace;

@@ -1,10 +1,11 @@
 //! Records a run as a trace. Recording is optional, and costs nothing when it is off.
 
+use crate::explain::labels::{Labels, checked_label};
 use crate::explain::trace::{Event, Kind};
 use crate::judge::monitor::Violation;
-use crate::node::process::Process;
+use crate::node::process::{Message, Process};
 use crate::node::storage::Write;
-use crate::node::{Name, NodeId};
+use crate::node::{Name, Names, NodeId};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,8 +27,8 @@ pub struct Recorder {
     /// The interned names of messages, timers and faults.
     interned: BTreeSet<Name>,
     pub events: Vec<Event>,
-    /// Closures that compute the bodies of events when the trace is read, indexed like `events`.
-    lazy_bodies: Vec<Option<LazyBody>>,
+    /// The values from which the bodies and labels of events are computed when the trace is read, indexed like `events`.
+    lazy_bodies: Vec<Option<Box<dyn LazyBody>>>,
     /// The number of most recent events that are kept. Up to twice as many may be stored.
     max_events: usize,
     /// The approximate memory limit for the events, in bytes.
@@ -81,8 +82,43 @@ impl<'a> Detail<'a> {
     }
 }
 
-/// Computes a body on demand. This saves time, because most events of a long run are discarded unread.
-type LazyBody = Box<dyn Fn() -> Option<Value>>;
+/// Computes a body and a label on demand. This saves time, because most events of a long run are discarded unread.
+pub(crate) trait LazyBody {
+    fn body(&self) -> Option<Value>;
+    fn label(&self, names: &Names) -> Option<String>;
+}
+
+impl<F: Fn() -> Option<Value>> LazyBody for F {
+    fn body(&self) -> Option<Value> {
+        self()
+    }
+
+    fn label(&self, _names: &Names) -> Option<String> {
+        None
+    }
+}
+
+/// A copy of what a process has sent or output.
+pub(crate) enum Emitted<P: Process> {
+    Message(P::Message),
+    Output(P::Output),
+}
+
+impl<P: Process> LazyBody for Emitted<P> {
+    fn body(&self) -> Option<Value> {
+        match self {
+            Emitted::Message(message) => body_of(message, message.name()),
+            Emitted::Output(output) => body_of(output, ""),
+        }
+    }
+
+    fn label(&self, names: &Names) -> Option<String> {
+        match self {
+            Emitted::Message(message) => message.label(names),
+            Emitted::Output(output) => P::output_label(output, names),
+        }
+    }
+}
 
 impl Recorder {
     pub fn new(names: &[Name]) -> Self {
@@ -117,11 +153,25 @@ impl Recorder {
         let mut events = self.events.clone();
         for (seq, (event, lazy_bodies)) in events.iter_mut().zip(&self.lazy_bodies).enumerate() {
             event.seq = seq as u64;
-            if let Some(body) = lazy_bodies {
-                event.body = body();
+            if let Some(lazy) = lazy_bodies {
+                event.body = lazy.body();
             }
         }
         events
+    }
+
+    /// Returns the labels of the events of [`to_events`](Self::to_events).
+    pub(crate) fn labels(&self) -> Labels {
+        let names = Names::from_list(&self.names);
+        let mut labels = Labels::new();
+        for (seq, lazy) in (0..).zip(&self.lazy_bodies) {
+            if let Some(lazy) = lazy
+                && let Some(label) = checked_label(&|| lazy.label(&names))
+            {
+                labels.insert(seq, label);
+            }
+        }
+        labels
     }
 
     pub fn event(&mut self, at_us: u64, kind: Kind, node: Option<NodeId>, detail: Detail<'_>) {
@@ -156,8 +206,13 @@ impl Recorder {
 
     /// Sets a closure that computes the body of the most recent event when the trace is read.
     pub fn set_lazy_body(&mut self, body: impl Fn() -> Option<Value> + 'static) {
+        self.attach(Box::new(body));
+    }
+
+    /// Sets the source of the body and the label of the most recent event.
+    pub(crate) fn attach(&mut self, lazy: Box<dyn LazyBody>) {
         if let Some(newest) = self.lazy_bodies.last_mut() {
-            *newest = Some(Box::new(body));
+            *newest = Some(lazy);
         }
     }
 

@@ -2,6 +2,8 @@
 //!
 //! A trace is a JSON Lines file: a [`Header`], followed by one [`Event`] per line in the order of the run.
 //! Simulating the same code with the same seed produces an identical file.
+//!
+//! The file of a campaign or a lab's run also has the [labels](crate::Message::label) of its events, which [`Trace`] omits.
 
 pub use crate::node::Name;
 use serde::{Deserialize, Serialize};
@@ -205,11 +207,14 @@ impl Trace {
     /// # Errors
     /// Fails if the input cannot be read, is empty, has another format version, or contains a malformed line.
     pub fn read(mut from: impl BufRead) -> Result<Self, ReadError> {
-        Self::parse(&mut from)
+        Self::parse(&mut from, &mut parse_event)
     }
 
     /// This is not generic, so that it is optimized even if its caller is not.
-    fn parse(from: &mut dyn BufRead) -> Result<Self, ReadError> {
+    pub(super) fn parse(
+        from: &mut dyn BufRead,
+        parse_event: &mut dyn FnMut(&str) -> serde_json::Result<Event>,
+    ) -> Result<Self, ReadError> {
         let mut lines = from.lines().enumerate();
         let (_, first) = lines.next().ok_or(ReadError::Empty)?;
         let first = first?;
@@ -231,11 +236,15 @@ impl Trace {
         for (index, line) in lines {
             let line = line?;
             if !line.trim().is_empty() {
-                events.push(serde_json::from_str(&line).map_err(malformed(index + 1, "an event"))?);
+                events.push(parse_event(&line).map_err(malformed(index + 1, "an event"))?);
             }
         }
         Ok(Trace { header, events })
     }
+}
+
+fn parse_event(line: &str) -> serde_json::Result<Event> {
+    serde_json::from_str(line)
 }
 
 /// Serializes `value` as one line of JSON Lines, including the newline.

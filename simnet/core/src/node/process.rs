@@ -26,8 +26,17 @@ pub trait Message: Clone + Debug + Eq + Hash + Serialize + DeserializeOwned + 's
         true
     }
 
-    /// Returns the fields as a node in a terminal shows them, for a message that holds marshaled bytes. With the default,
-    /// `None`, the node shows them as a diagram does.
+    /// Returns the **label** of this message: what diagrams show after its [name](Self::name), such as `sqn=2 trail=0`.
+    /// If this returns `None` or panics, they show all fields. The trace and the page of a run keep the whole message.
+    ///
+    /// Put the most important field first. Spell a value as violations do, because the excerpt of a failing run
+    /// prefers the events that share words with its violation.
+    fn label(&self, names: &Names) -> Option<String> {
+        let _ = names;
+        self.decoded_fields()
+    }
+
+    /// Returns the fields of a message that holds marshaled bytes. They are its default [label](Self::label).
     fn decoded_fields(&self) -> Option<String> {
         None
     }
@@ -212,6 +221,13 @@ pub trait Process: Sized + Clone + Eq + Hash + 'static {
         let _ = (record, value, names);
         None
     }
+
+    /// Returns what diagrams show for `output`, such as `Stored key=2c26`. It is like [`Message::label`], but includes
+    /// the name.
+    fn output_label(output: &Self::Output, names: &Names) -> Option<String> {
+        let _ = (output, names);
+        None
+    }
 }
 
 /// A process that exposes its state to monitors, diagrams and the reports of stalled runs.
@@ -222,8 +238,8 @@ pub trait Observe: Process {
     /// Returns a snapshot of the current state.
     fn view(&self) -> Self::View;
 
-    /// Returns the state that a simulation's trace records whenever it changes, and that the page of a run shows.
-    /// The default is the [`View`](Self::View).
+    /// Returns the state that a trace records whenever it changes, and that the page of a run shows.
+    /// The default is the [`View`](Self::View). If this panics, the state is not recorded, and the run continues.
     fn recorded_state(&self) -> serde_json::Value {
         serde_json::to_value(self.view()).unwrap_or_default()
     }

@@ -4,7 +4,7 @@ use super::node::{Alarm, Deferred, Held, PendingCrash};
 use super::queue::Slot;
 use super::scenario::Syncs;
 use super::{Event, Item, NodeStatus, REPLAY_BUFFER_LEN, Sim, event_word};
-use crate::explain::record::{Detail, body_of};
+use crate::explain::record::{Detail, Emitted};
 use crate::explain::trace::Kind;
 use crate::judge::calls::TimedOutput;
 use crate::judge::monitor::{MonitorEvent, Violation};
@@ -239,8 +239,7 @@ impl<P: Process> Sim<P> {
         if self.recording.recorder.is_some() && !omitted {
             self.record(Kind::Send, Some(from), Detail::message(to, id, message.name()));
             if let Some(recorder) = &mut self.recording.recorder {
-                let copy = message.clone();
-                recorder.set_lazy_body(move || body_of(&copy, copy.name()));
+                recorder.attach(Box::new(Emitted::<P>::Message(message.clone())));
             }
             self.annotate(Recorded::Send { from, to, message });
         }
@@ -504,9 +503,9 @@ impl<P: Process> Sim<P> {
 
     fn emit_output(&mut self, id: NodeId, output: P::Output) {
         self.hash_event(Kind::Output, id, id);
-        if self.recording.recorder.is_some() {
-            let body = body_of(&output, "");
-            self.record(Kind::Output, Some(id), Detail { body, ..Detail::default() });
+        if let Some(recorder) = &mut self.recording.recorder {
+            recorder.event(self.now.0, Kind::Output, Some(id), Detail::default());
+            recorder.attach(Box::new(Emitted::<P>::Output(output.clone())));
         }
         self.notify_monitors(MonitorEvent::Output { node: id, output: &output });
         self.outputs.push(TimedOutput { at: self.now, node: id, output });

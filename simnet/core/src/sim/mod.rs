@@ -16,6 +16,7 @@ mod finished;
 mod kernel;
 mod liveness;
 mod log;
+mod matching;
 mod node;
 mod order;
 mod partition;
@@ -836,7 +837,8 @@ impl<P: Process> Sim<P> {
             return;
         }
 
-        let state = self.nodes.process(id).map(view);
+        // The state may depend on a task that a student has not solved yet.
+        let Ok(state) = crate::judge::panics::quietly(|| self.nodes.process(id).map(view)) else { return };
         if state != self.recording.last_views[id.index()] {
             self.recording.last_views[id.index()] = state.clone();
             self.record(Kind::State, Some(id), Detail { body: state, ..Detail::default() });

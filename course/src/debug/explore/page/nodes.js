@@ -20,7 +20,7 @@ function nodeCards(state, choices, run, send) {
         button("Fire", `${number}`, "Advance the clock until the timer is due, and fire it"),
         button("Early", `early ${number}`, "Fire the timer without advancing the clock", timer.wait_ms === 0));
     }
-    const [name, ...fields] = clean(message.text).split(" ");
+    const [name, ...fields] = clean(message.label).split(" ");
     return h("li", {},
       h("span", { class: "what", title: clean(message.text) }, message.ids.length > 1 ? `${message.ids.length} × ` : "", staleMark(message, staleCopies), `from ${message.from} `,
         h("span", { class: `name ${colorOf(name, run)}` }, name), " ", h("span", { class: "dim" }, fields.join(" "))),

@@ -9,7 +9,7 @@ const CHOICES_HEADING = 26;
 /** Returns the messages and timers of a position, with the numbers by which commands refer to them. */
 function choicesOf(state) {
   if (state.violation) return [];
-  const messages = state.messages.map((message, index) => ({ message, node: message.to, staleCopies: state.stale[index] }));
+  const messages = state.messages.map((message, index) => ({ message: { ...message, label: state.labels[index] }, node: message.to, staleCopies: state.stale[index] }));
   const timers = state.timers.map((timer) => ({ timer, node: timer.node }));
   return [...messages, ...timers].map((choice, index) => ({ ...choice, number: index + 1 }));
 }
@@ -33,7 +33,7 @@ function drawChoices(layout, choices, send) {
     if (x === undefined) return null;
     const isBlocked = message && !message.is_deliverable;
     const name = message?.text.split(" ")[0];
-    const text = message ? `${message.from} → ${node}  ${message.text}` : `${node} timer ${timer.name}, ${dueText(timer)}`;
+    const text = message ? `${message.from} → ${node}  ${message.label}` : `${node} timer ${timer.name}, ${dueText(timer)}`;
     const action = timer ? "Fire" : isBlocked ? "The receiver is down. Drop" : "Deliver";
     const onclick = (click) => {
       click.stopPropagation();

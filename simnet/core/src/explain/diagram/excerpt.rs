@@ -7,6 +7,7 @@ use super::layout::Layout;
 use super::timeline::{self, Action, MessageOutcome, Node, Step, StepKind, Timeline};
 use super::{Options, print_rows, relevance};
 use crate::explain::trace::Trace;
+use std::collections::BTreeSet;
 
 /// Draws the events before the first violation of `trace`, without a title or a box, in at most `options.max_lines`
 /// lines.
@@ -91,15 +92,16 @@ fn kept_rows(steps: Vec<Vec<Row>>, kept: &[bool], layout: &Layout) -> Vec<Row> {
 }
 
 /// Merges the effects of each handler into the delivery or the timer that has caused them. A sent message keeps only its
-/// name, because its delivery shows the fields. The last handler stays as it is, because its messages have no delivery.
+/// name if a delivery shows its fields. The last handler stays as it is, because its messages have no delivery.
 fn condense(mut steps: Vec<Step>) -> Vec<Step> {
+    let delivered = delivered_messages(&steps);
     let last_cause = steps.iter().rposition(|step| handling_node(step).is_some()).unwrap_or(0);
     let last_handler = steps.split_off(last_cause);
 
     let mut condensed: Vec<Step> = Vec::new();
     for step in steps {
         if let StepKind::Action(action) = &step.kind
-            && let Some(text) = describe_effects(action)
+            && let Some(text) = describe_effects(action, &delivered)
             && let Some(cause) = condensed.last_mut()
             && cause.at == step.at
             && handling_node(cause).is_some_and(|node| action.nodes == [node])
@@ -111,6 +113,30 @@ fn condense(mut steps: Vec<Step>) -> Vec<Step> {
     }
     condensed.extend(last_handler);
     condensed
+}
+
+/// A message as the diagram shows it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ShownMessage {
+    sender: Option<Node>,
+    name: String,
+    body: String,
+}
+
+fn delivered_messages(steps: &[Step]) -> BTreeSet<ShownMessage> {
+    let mut delivered = BTreeSet::new();
+    for step in steps {
+        if let StepKind::Arrow(arrow) = &step.kind
+            && arrow.outcome == MessageOutcome::Read
+        {
+            delivered.insert(ShownMessage {
+                sender: arrow.from,
+                name: arrow.name.clone(),
+                body: arrow.body.clone(),
+            });
+        }
+    }
+    delivered
 }
 
 /// Returns the node whose handler `step` calls, if it is a delivery, a timer or a restart.
@@ -129,11 +155,19 @@ fn handling_node(step: &Step) -> Option<Node> {
 }
 
 /// Describes an action briefly, if it consists of sends, storage operations and outputs.
-fn describe_effects(action: &Action) -> Option<String> {
+fn describe_effects(action: &Action, delivered: &BTreeSet<ShownMessage>) -> Option<String> {
     let mut words = Vec::new();
     for (marker, phrase) in &action.phrases {
         words.push(match marker {
-            'o' => phrase.head.clone(),
+            'o' => {
+                let sender = action.nodes.first().copied();
+                let sent = ShownMessage { sender, name: phrase.head.clone(), body: phrase.body.clone() };
+                if sent.body.is_empty() || delivered.contains(&sent) {
+                    sent.name
+                } else {
+                    format!("{} {}", sent.name, sent.body)
+                }
+            }
             'w' | 's' => phrase.fit(usize::MAX),
             '●' => Phrase { head: "●".to_owned(), ..phrase.clone() }.fit(usize::MAX),
             _ => return None,

@@ -2,8 +2,8 @@
 //!
 //! From left to right, a diagram has the times, the lifelines of the nodes, and a description of each event.
 //! With few nodes, an arrow is labeled with the whole message. With more, it has only the message name, and
-//! the fields move to the description. With many, arrows have no label. If not even that fits, the diagram
-//! becomes a list.
+//! the fields move to the description. With many, or with long descriptions, arrows have no label. If not even
+//! that fits, the diagram becomes a list.
 
 use super::label::{self, Phrase, TimeUnit};
 use super::timeline::{Action, Arrow, MessageOutcome, Node, Roster, Step, StepKind, Timeline};
@@ -56,6 +56,8 @@ const MIN_DESCRIPTION_WIDTH: usize = 20;
 /// The maximum percentage of the diagram's width that is reserved for descriptions, so that the message names
 /// and node names in them are not truncated.
 const MAX_ESSENTIAL_PERCENT: usize = 55;
+/// The lifelines move closer together if more than this percentage of the descriptions would be truncated.
+const MAX_TRUNCATED_PERCENT: usize = 3;
 /// Long node names are staggered over at most this many lines.
 const MAX_HEADER_LINES: usize = 4;
 /// In a failing run, any value may be the wrong one, so a description continues for up to this many lines.
@@ -126,8 +128,16 @@ impl Layout {
 
     /// Returns this layout with a column for each of `nodes`, or `None` if they do not fit.
     fn with_columns(&self, timeline: &Timeline, nodes: &[Node]) -> Option<Self> {
-        let (label_detail, spacing) = self.most_detailed_labels(timeline, nodes)?;
-        Some(self.with_spacing(timeline, nodes, label_detail, spacing))
+        let mut widest_first = Vec::new();
+        for label_detail in [LabelDetail::All, LabelDetail::Name, LabelDetail::Nothing] {
+            for spacing in self.spacings_for(timeline, nodes, label_detail) {
+                widest_first.push(self.with_spacing(timeline, nodes, label_detail, spacing));
+            }
+        }
+
+        // This is the first layout that truncates few descriptions, or else the one that truncates the fewest.
+        let tolerated = timeline.steps.len() * MAX_TRUNCATED_PERCENT / 100;
+        widest_first.into_iter().min_by_key(|layout| layout.truncated_steps(timeline).max(tolerated))
     }
 
     fn with_spacing(
@@ -146,20 +156,17 @@ impl Layout {
         Layout { columns, spacing, label_detail, description_start, ..*self }
     }
 
-    /// Returns the most detailed arrow labels that fit, and the spacing for them.
-    fn most_detailed_labels(&self, timeline: &Timeline, nodes: &[Node]) -> Option<(LabelDetail, usize)> {
-        for label_detail in [LabelDetail::All, LabelDetail::Name, LabelDetail::Nothing] {
-            if let Some(spacing) = self.spacing_for(timeline, nodes, label_detail) {
-                return Some((label_detail, spacing));
-            }
-        }
-        None
+    /// Returns the number of steps whose descriptions are truncated.
+    fn truncated_steps(&self, timeline: &Timeline) -> usize {
+        let room = self.width.saturating_sub(self.description_start) * self.description_lines;
+        let lengths =
+            timeline.steps.iter().map(|step| description_len(&timeline.roster, step, self.label_detail));
+        lengths.filter(|length| *length > room).count()
     }
 
-    /// Returns the spacing for arrows with these labels, or `None` if too little is left for the
-    /// descriptions.
-    fn spacing_for(&self, timeline: &Timeline, nodes: &[Node], label_detail: LabelDetail) -> Option<usize> {
-        let gaps = nodes.len().checked_sub(1)?;
+    /// Returns the spacings for arrows with these labels that leave enough for the descriptions, widest first.
+    fn spacings_for(&self, timeline: &Timeline, nodes: &[Node], label_detail: LabelDetail) -> Vec<usize> {
+        let Some(gaps) = nodes.len().checked_sub(1) else { return Vec::new() };
 
         let mut longest_label = 0_usize;
         let mut longest = 0_usize;
@@ -187,11 +194,14 @@ impl Layout {
             Some(spare.checked_div(gaps).unwrap_or(max_spacing).clamp(min_spacing, max_spacing))
         };
         match label_detail {
-            LabelDetail::All => fits(40, label, label + MAX_EXTRA_SPACING),
-            LabelDetail::Name => fits(35, label, label + MAX_EXTRA_SPACING),
-            LabelDetail::Nothing => fits(55, COMFORTABLE_SPACING, MAX_UNLABELED_SPACING)
-                .or_else(|| fits(40, NARROW_SPACING, COMFORTABLE_SPACING))
-                .or_else(|| fits(0, MIN_SPACING, NARROW_SPACING)),
+            LabelDetail::All => Vec::from_iter(fits(40, label, label + MAX_EXTRA_SPACING)),
+            LabelDetail::Name => Vec::from_iter(fits(35, label, label + MAX_EXTRA_SPACING)),
+            LabelDetail::Nothing => {
+                let comfortable = fits(55, COMFORTABLE_SPACING, MAX_UNLABELED_SPACING);
+                let narrow = fits(40, NARROW_SPACING, COMFORTABLE_SPACING)
+                    .or_else(|| fits(0, MIN_SPACING, NARROW_SPACING));
+                comfortable.into_iter().chain(narrow).collect()
+            }
         }
     }
 

@@ -86,6 +86,8 @@ pub fn faults(trace: &Trace) -> Vec<(u64, String)> {
 
 /// The node names are repeated after this many lines, which is about one screen.
 const HEADER_INTERVAL: usize = 40;
+/// A longer title is truncated.
+const MAX_TITLE_LINES: usize = 4;
 
 /// Draws a trace as a space-time diagram. Every line ends with a newline.
 ///
@@ -119,13 +121,18 @@ pub fn render(trace: &Trace, options: &Options) -> String {
 
 /// Draws the lines above the diagram: a description of the run, and the legend.
 fn title(header: &Header, timeline: &Timeline, layout: &Layout) -> Vec<Line> {
-    let run = if header.run.is_empty() { String::new() } else { format!(": {}", header.run) };
+    let run = if header.run.is_empty() {
+        String::new()
+    } else {
+        format!(": {}", header.run.trim_end().replace('\n', "; "))
+    };
     let title = format!("{}{run} (world {}, seed {})", header.lab, header.world, header.seed);
     let legend =
         if timeline.steps.is_empty() { vec!["no events".to_owned()] } else { legend(timeline, layout) };
     let mut lines = Vec::new();
     let legend = legend.into_iter().map(|text| (text, Style::Dim));
-    for (text, style) in std::iter::once((label::clean(&title), Style::Bold)).chain(legend) {
+    let title = label::Phrase::of(label::clean(&title)).fit_lines(layout.width, MAX_TITLE_LINES);
+    for (text, style) in title.into_iter().map(|text| (text, Style::Bold)).chain(legend) {
         if text.is_empty() {
             continue;
         }
@@ -298,4 +305,10 @@ fn print_rows(rows: Vec<Row>, names: &[Line], layout: &Layout, color: bool, to: 
 pub(crate) fn describe_message(name: &str, body: Option<&serde_json::Value>) -> String {
     let fields = label::fields(name, body);
     if fields.is_empty() { name.to_owned() } else { format!("{name} {fields}") }
+}
+
+/// Formats `value` as a diagram shows a message's fields, such as `Put(key=x value=1)`. A
+/// [label](crate::Message::label) can use this for a part whose type it does not know.
+pub fn compact(value: &impl serde::Serialize) -> String {
+    label::compact(&serde_json::to_value(value).unwrap_or_default())
 }

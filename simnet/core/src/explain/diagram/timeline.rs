@@ -463,7 +463,9 @@ impl<'a> Builder<'a> {
     /// Builds the action for an event that concerns a single node.
     fn action(&self, event: &Event) -> Action {
         let name = name(event.name.as_ref(), "");
-        let body = fields(&name, event.body.as_ref());
+        // The body of a restart is only for the replay of a live run.
+        let body =
+            if event.kind == Kind::Restart { String::new() } else { fields(&name, event.body.as_ref()) };
         let why = why(event);
         let because = if why.is_empty() { String::new() } else { format!("({why})") };
         let phrase_with = |word: &str| Phrase {

@@ -2,6 +2,7 @@
 
 use super::{Explained, verdict};
 use crate::explain::diagram::label::{clean, compact, fields, format_nested};
+use crate::explain::labels::Labels;
 use crate::explain::trace::{Event, Kind, Trace};
 use crate::node::Name;
 use serde_json::{Map, Number, Value, json};
@@ -22,19 +23,19 @@ const EVENTS_AFTER_VIOLATION: usize = 1_000;
 pub fn json(run: &Explained<'_>) -> String {
     let mut runs = Vec::new();
     if let Some((trace, removed)) = run.shrunk {
-        runs.push(run_json("shortened", trace, removed));
+        runs.push(run_json("shortened", trace, run.shrunk_labels, removed));
     }
-    runs.push(run_json("original", run.original, &[]));
+    runs.push(run_json("original", run.original, run.original_labels, &[]));
     json!({ "test": run.test, "replay": run.replay, "runs": runs }).to_string()
 }
 
-fn run_json(label: &str, trace: &Trace, removed: &[String]) -> Value {
+fn run_json(title: &str, trace: &Trace, labels: &Labels, removed: &[String]) -> Value {
     let header = &trace.header;
     let included = included_events(trace);
     let violation = verdict::first_violation(trace)
         .map(|violation| json!({ "rule": violation.rule, "facts": violation.facts }));
     json!({
-        "label": label,
+        "label": title,
         "removed": removed,
         "lab": header.lab,
         "commit": header.commit,
@@ -45,7 +46,7 @@ fn run_json(label: &str, trace: &Trace, removed: &[String]) -> Value {
         "broken": violation,
         "before": included.start,
         "after": trace.events.len() - included.end,
-        "events": trace.events[included].iter().map(event_json).collect::<Vec<_>>(),
+        "events": trace.events[included].iter().map(|event| event_json(event, labels)).collect::<Vec<_>>(),
     })
 }
 
@@ -61,9 +62,10 @@ fn included_events(trace: &Trace) -> Range<usize> {
 }
 
 /// Converts an event to the JSON that the page's scripts read. `seq` is omitted, because it equals the index
-/// in the list. `summary` is the body in the compact notation of diagrams. A state event also has `fields`
+/// in the list. `summary` is the label, or else the body in the compact notation of diagrams. Beside a label, that
+/// notation is in `whole`, for the search. A state event also has `fields`
 /// (the flattened state), and a violation has `facts` (labeled values such as `expected` and `got`).
-fn event_json(event: &Event) -> Value {
+fn event_json(event: &Event, labels: &Labels) -> Value {
     let mut object = Map::new();
     let mut put = |name: &str, value: Option<Value>| {
         if let Some(value) = value {
@@ -87,9 +89,17 @@ fn event_json(event: &Event) -> Value {
             flatten(state, String::new(), &mut flattened);
             put("fields", Some(json!(flattened)));
         }
+        // The body of a start is only for the replay of a live run.
+        _ if matches!(event.kind, Kind::Start | Kind::Restart) => {}
         body => {
             let name = event.name.as_deref().unwrap_or("");
-            put("summary", body.as_ref().map(|body| fields(name, Some(body)).into()));
+            let whole = body.as_ref().map(|body| fields(name, Some(body)).into());
+            if let Some(label) = labels.get(&event.seq) {
+                put("summary", Some(clean(label).into()));
+                put("whole", whole);
+            } else {
+                put("summary", whole);
+            }
             put("body", body.as_ref().map(with_safe_integers));
         }
     }

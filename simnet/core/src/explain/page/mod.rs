@@ -38,6 +38,7 @@ pub use data::json as run_json;
 pub use escape::escape_html;
 
 use crate::explain::diagram;
+use crate::explain::labels::{LabeledTrace, Labels, with_labels_as_bodies};
 use crate::explain::trace::Trace;
 use std::io::{self, Write};
 use std::path::Path;
@@ -80,8 +81,10 @@ const TEXT_DIAGRAM_OPTIONS: diagram::Options =
 #[derive(Clone, Copy, Debug)]
 pub struct Explained<'a> {
     original: &'a Trace,
+    original_labels: &'a Labels,
     /// The shrunk run, and descriptions of what shrinking removed.
     shrunk: Option<(&'a Trace, &'a [String])>,
+    shrunk_labels: &'a Labels,
     test: Option<&'a str>,
     replay: Option<&'a str>,
 }
@@ -89,7 +92,26 @@ pub struct Explained<'a> {
 impl<'a> Explained<'a> {
     /// Starts from the trace of the original run.
     pub fn of(original: &'a Trace) -> Self {
-        Explained { original, shrunk: None, test: None, replay: None }
+        static NONE: Labels = Labels::new();
+        Explained {
+            original,
+            original_labels: &NONE,
+            shrunk: None,
+            shrunk_labels: &NONE,
+            test: None,
+            replay: None,
+        }
+    }
+
+    /// Like [`of`](Self::of), for a trace with labels.
+    #[doc(hidden)]
+    pub fn of_labeled(original: &'a LabeledTrace) -> Self {
+        Explained { original_labels: &original.labels, ..Self::of(&original.trace) }
+    }
+
+    /// Like [`shrunk_to`](Self::shrunk_to), for a trace with labels.
+    pub(crate) fn shrunk_to_labeled(self, shrunk: &'a LabeledTrace, removed: &'a [String]) -> Self {
+        Explained { shrunk_labels: &shrunk.labels, ..self.shrunk_to(&shrunk.trace, removed) }
     }
 
     /// Adds a shrunk run with the same violation, which the page shows first. `removed` describes what
@@ -114,6 +136,12 @@ impl<'a> Explained<'a> {
     /// Returns the run that the page shows first.
     fn shown(&self) -> &'a Trace {
         self.shrunk.map_or(self.original, |(trace, _)| trace)
+    }
+
+    /// Draws that run as text, for browsers without JavaScript.
+    fn text_diagram(&self) -> String {
+        let labels = if self.shrunk.is_some() { self.shrunk_labels } else { self.original_labels };
+        diagram::render(&with_labels_as_bodies(self.shown(), labels), &TEXT_DIAGRAM_OPTIONS)
     }
 }
 
@@ -158,7 +186,7 @@ fn fill(run: &Explained<'_>, policy: &str, additions: &Additions<'_>, main_scrip
         ("style", [STYLE, additions.style].concat()),
         ("verdict", additions.verdict.map_or_else(|| verdict::html(run), str::to_owned)),
         ("section", additions.section.to_owned()),
-        ("text-diagram", escape_html(&diagram::render(run.shown(), &TEXT_DIAGRAM_OPTIONS))),
+        ("text-diagram", escape_html(&run.text_diagram())),
         ("data", escape::escape_json(&data::json(run))),
         ("script", SCRIPTS.concat() + main_script),
     ];

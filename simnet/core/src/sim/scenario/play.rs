@@ -4,7 +4,7 @@ use crate::explain::diagram;
 use crate::judge::monitor::Violation;
 use crate::node::Name;
 use crate::node::process::Process;
-use crate::sim::Sim;
+use crate::sim::{Run, Sim};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -85,8 +85,8 @@ impl<P: Process> Played<P> {
 
     /// Renders the run as a space-time diagram.
     pub fn diagram(&self) -> String {
-        match self.sim.trace("scenario") {
-            Some(trace) => diagram::render(&trace, &diagram::Options::default()),
+        match self.sim.labeled_trace("scenario") {
+            Some(trace) => diagram::render(&trace.for_diagram(), &diagram::Options::default()),
             None => String::new(),
         }
     }

@@ -5,6 +5,7 @@ use crate::lab::execution::roles::Roles;
 use crate::lab::protocol::bounds::in_range;
 use anyhow::bail;
 use clap::ArgMatches;
+use simnet_core::Names;
 use simnet_core::checked::{Duplicates, Order};
 use simnet_core::report::{print_line, wall_clock};
 use std::path::PathBuf;
@@ -122,7 +123,10 @@ pub(crate) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) ->
     if let Some((violation, _)) = &answer.broken {
         crate::local::process::todo::exit_if_todo(violation);
     }
-    Ok(ExitCode::from(answer.print(took, arguments.trace.as_deref())?))
+    let names = Names::from_list(&setup.roster().names);
+    let status =
+        answer.print_labeled(took, arguments.trace.as_deref(), &|event| setup.label_of(event, &names))?;
+    Ok(ExitCode::from(status))
 }
 
 /// Returns the protocol's small cluster, with the parameters that the command line overrides.

@@ -20,7 +20,6 @@ use crate::local::run::world::World;
 use crate::local::wire::fault_injector::WireFaults;
 use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, bail};
-use simnet_core::campaign::write_trace;
 use simnet_core::monitor::Judgement;
 use simnet_core::report::{INTERRUPTED, RunReport, real_us_since, wall_clock};
 use std::collections::BTreeMap;
@@ -96,8 +95,10 @@ pub(crate) fn run(
         let real_us = real_us_since(started);
 
         let trace = arguments.trace.as_deref();
-        if let Some(path) = trace {
-            write_trace(&played.trace, path).with_context(|| format!("cannot write {}", path.display()))?;
+        let is_shown = trace.is_some() || run_report::is_drawn(arguments, nodes);
+        let labeled = if is_shown { Some(roles.labeled(played.trace.clone())) } else { None };
+        if let (Some(path), Some(labeled)) = (trace, &labeled) {
+            labeled.save(path).with_context(|| format!("cannot write {}", path.display()))?;
         }
         if played.interrupted {
             simnet_core::text::warn("interrupted: all nodes have been stopped");
@@ -141,7 +142,7 @@ pub(crate) fn run(
                 trace,
                 ..base_report
             });
-            anyhow::Ok(run_report::print_report(shell, arguments, &report, Some(&played.trace)))
+            anyhow::Ok(run_report::print_report(shell, arguments, &report, labeled.as_ref()))
         };
         let status = interrupt.exit_during(check_and_print)?;
         worst_status = worst_status.max(status);

@@ -18,7 +18,7 @@ use crate::local::run::kubernetes::{Kubernetes, Settings, Target};
 use crate::local::run::notes::Notes;
 use anyhow::{Context, anyhow, bail};
 use simnet_core::WorldKind;
-use simnet_core::campaign::{Trial, write_trace};
+use simnet_core::campaign::Trial;
 use simnet_core::delay::Delay;
 use simnet_core::report::{RunReport, real_us_since, wall_clock};
 use simnet_core::text::warn;
@@ -171,9 +171,9 @@ fn simulated(
     log.save(arguments.operations.as_deref(), &conditions.locations.names)?;
     drop(log);
 
-    let recorded = sim.trace(shell.lab);
+    let recorded = sim.labeled_trace(shell.lab);
     if let (Some(path), Some(trace)) = (&arguments.trace, &recorded) {
-        write_trace(trace, path).with_context(|| format!("cannot write {}", path.display()))?;
+        trace.save(path).with_context(|| format!("cannot write {}", path.display()))?;
     }
 
     let trace = arguments.trace.as_deref();

@@ -2,11 +2,13 @@
 
 use super::shell::Shell;
 use crate::lab::commands::shell::Clusters;
+use crate::lab::execution::roles::Roles;
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use simnet_core::adversary::{Adversary, Counterexample, EVENTS_PER_SEED, Finding};
-use simnet_core::campaign::{TestId, failures_dir, parse_seed, write_trace};
+use simnet_core::campaign::{TestId, failures_dir, parse_seed};
+use simnet_core::labels::LabeledTrace;
 use simnet_core::page::{self, Explained};
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED, print_line};
 use simnet_core::text::{self, plural};
@@ -55,7 +57,7 @@ pub(crate) fn search(shell: &Shell, arguments: &Arguments) -> anyhow::Result<Exi
         bail!("the protocol `{}` has no adversarial search; next: {} simulate", protocol.name, shell.name);
     };
     crate::lab::execution::tool::exit_when_tool_dies();
-    let search = SearchCommand { shell, protocol: protocol.name, clusters };
+    let search = SearchCommand { shell, protocol: protocol.name, clusters, roles: (protocol.small)() };
 
     let report = match search.find(arguments) {
         Finding::Nothing { events } => Report {
@@ -85,6 +87,8 @@ struct SearchCommand<'a> {
     shell: &'a Shell,
     protocol: &'static str,
     clusters: Clusters,
+    /// Any cluster of the protocol, for its labels.
+    roles: Box<dyn Roles>,
 }
 
 impl SearchCommand<'_> {
@@ -127,15 +131,16 @@ impl SearchCommand<'_> {
                 json: json!({"result": "violation", "seed": seed, "violation": violation}),
             });
         };
-        let (scenario, page) = self.write_files(seed, &counterexample, &replay)?;
+        let trace = self.roles.labeled(counterexample.trace.clone());
+        let (scenario, page) = self.write_files(seed, &counterexample, &trace, &replay)?;
 
-        let Counterexample { violation, trace, .. } = &counterexample;
+        let violation = &counterexample.violation;
         let options = diagram::Options { max_lines: Some(DIAGRAM_LINES), ..diagram::Options::default() };
         let text = format!(
             "The run has been shrunk to {}.\n\n{}\n{violation}\n  seed: {seed}\n  replay: {replay}\n  scenario: {}\n  \
              explore: cargo course explore {}\n  page: {}",
             plural(counterexample.scenario.len() as u64, "step"),
-            diagram::render(trace, &options),
+            diagram::render(&trace.for_diagram(), &options),
             scenario.display(),
             text::quoted(&scenario),
             page.display(),
@@ -156,6 +161,7 @@ impl SearchCommand<'_> {
         &self,
         seed: u64,
         counterexample: &Counterexample,
+        trace: &LabeledTrace,
         replay: &str,
     ) -> anyhow::Result<(PathBuf, PathBuf)> {
         let stem = failures_dir(self.shell.lab).join(format!("search-{seed}"));
@@ -165,8 +171,8 @@ impl SearchCommand<'_> {
             counterexample.scenario_in(self.shell.lab, self.protocol, (self.clusters.roles)(seed)?);
 
         text::write(&scenario_path, |file| write!(file, "{scenario}"))
-            .and_then(|()| write_trace(&counterexample.trace, &stem.with_extension("jsonl")))
-            .and_then(|()| page::write(&Explained::of(&counterexample.trace).replayed_by(replay), &page_path))
+            .and_then(|()| trace.save(&stem.with_extension("jsonl")))
+            .and_then(|()| page::write(&Explained::of_labeled(trace).replayed_by(replay), &page_path))
             .with_context(|| format!("could not write {}.*; next: {replay}", stem.display()))?;
         Ok((scenario_path, page_path))
     }

@@ -4,6 +4,7 @@ pub(crate) mod clocks;
 pub(crate) mod conditions;
 pub(crate) mod fault_notes;
 pub(crate) mod faults;
+mod labels;
 pub(crate) mod long_run;
 pub(crate) mod own_path;
 pub(crate) mod roles;

@@ -24,11 +24,12 @@ use serde_json::{Map, Value};
 use simnet_core::campaign::Trial;
 use simnet_core::checked::AnyQuestion;
 use simnet_core::cluster::Roster;
+use simnet_core::labels::LabeledTrace;
 use simnet_core::monitor::Judgement;
 use simnet_core::sim::{Run, TimedOutput};
 use simnet_core::topology::Placed;
-use simnet_core::trace::Trace;
-use simnet_core::{NodeId, Tally, Time};
+use simnet_core::trace::{Event, Trace};
+use simnet_core::{Names, NodeId, Tally, Time};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,6 +89,13 @@ pub(crate) trait Roles: Sync {
         conditions: &Conditions,
         trace: &Trace,
     ) -> Result<(Replayed, Judgement, RunSummary), String>;
+    /// Returns the label of an event in a trace of this protocol.
+    fn label_of(&self, event: &Event, names: &Names) -> Option<String>;
+    /// Adds the labels to a trace of this protocol.
+    fn labeled(&self, trace: Trace) -> LabeledTrace {
+        let names = Names::from_list(&trace.header.nodes);
+        LabeledTrace::new(trace, &|event| self.label_of(event, &names))
+    }
     /// Runs one node of a cluster, in a child process that the `run` command started.
     fn play(&self, options: &Options) -> Result<(), NodeError>;
     /// Runs one node of a manually started cluster. A client exits when it receives its answer. Returns
@@ -319,6 +327,10 @@ impl<S: Setup> Roles for Typed<S> {
         };
         let judged = self.0.judge_with_delay(conditions.longest, node_outputs);
         Ok((replay.into_replayed(), rules.weaken(judged), ending))
+    }
+
+    fn label_of(&self, event: &Event, names: &Names) -> Option<String> {
+        super::labels::label_of::<S::Node>(event, names)
     }
 
     fn play(&self, options: &Options) -> Result<(), NodeError> {

@@ -34,6 +34,9 @@ pub(crate) struct Report {
     pub transport: Option<&'static str>,
     pub host: Option<HostLoad>,
     pub notes: Vec<String>,
+    /// For a system file, the programs that have failed, each with the end of its output.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failures: Vec<String>,
     #[serde(skip)]
     pub link_counts: LinkCounts,
 }

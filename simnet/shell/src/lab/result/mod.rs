@@ -23,6 +23,10 @@ const MAX_LATENCY_ROWS: usize = 16;
 const MAX_KINDS: usize = 6;
 /// The table omits the throughput of a run with fewer requests, because it would say little.
 const MIN_REQUESTS_FOR_RATE: u64 = 20;
+/// The verdict of a run without any problem.
+const PASSED: &str = "passed";
+/// The endings of the keys that hold a time, each with the number of nanoseconds in its unit.
+const TIME_SUFFIXES: [(&str, u64); 3] = [("_ns", 1), ("_us", 1_000), ("_ms", 1_000_000)];
 /// The end of a warning about an overloaded host.
 pub const OVERLOAD_REMEDY: &str = "next: stop other programs, or use fewer nodes or more CPUs";
 
@@ -31,7 +35,7 @@ pub const OVERLOAD_REMEDY: &str = "next: stop other programs, or use fewer nodes
 /// The details come first and the verdict last, so that it is on the screen when the command ends.
 pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
     let verdict = match status {
-        0 => "passed",
+        0 => PASSED,
         INVARIANT_VIOLATED => "invariant violated",
         UNDECIDED => "undecided",
         _ => "unknown",
@@ -47,7 +51,7 @@ pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
 /// Like [`page`], for the run of a system file, which has neither invariants nor known messages.
 pub fn system_page(title: &str, outcome: &Outcome, status: u8) -> String {
     let verdict = if status == 0 { "finished" } else { "did not finish" };
-    summary(title, outcome, verdict) + "A system file has no invariants, so nothing was checked.\n"
+    summary(title, outcome, verdict)
 }
 
 /// Formats the latencies, the `verdict`, the facts and the warnings of a run.
@@ -61,7 +65,7 @@ fn summary(title: &str, outcome: &Outcome, verdict: &str) -> String {
     }
 
     page.push_str(&format!("\n{title}, world {}, seed {}: {verdict}\n\n", outcome.world, outcome.seed));
-    page.push_str(&facts_table(outcome));
+    page.push_str(&facts_table(outcome, verdict));
     page.push('\n');
 
     if outcome.host.is_some_and(|host| host.overloaded) {
@@ -96,13 +100,19 @@ fn conclusion(outcome: &Outcome, status: u8) -> String {
 }
 
 /// Formats the lab's own results, followed by the facts that every run has.
-fn facts_table(outcome: &Outcome) -> String {
+fn facts_table(outcome: &Outcome, verdict: &str) -> String {
     let mut facts = table::plain();
     for (key, value) in outcome.outcome.iter().filter(|(key, _)| *key != outcome::MEASURES) {
+        // A lab names its liveness property, which matters only if the run has missed it.
+        if key == "rule" && verdict == PASSED {
+            continue;
+        }
         if let (outcome::VALUES, Value::Object(values)) = (key.as_str(), value) {
             for (name, number) in values {
                 facts.add_row([sanitize(name).into_owned(), format_value(number)]);
             }
+        } else if let Some((name, time)) = format_time(key, value) {
+            facts.add_row([name.replace('_', " "), time]);
         } else {
             facts.add_row([key.replace('_', " "), sanitize(&format_value(value)).into_owned()]);
         }
@@ -176,9 +186,10 @@ fn outages(times: &Times) -> Vec<[String; 2]> {
         rows.push([FAILOVER.to_owned(), format_rounded(failover.p50_us)]);
     }
     if let Some(Counts { ok, failed, pending, skipped }) = times.operations {
-        let counts = format!(
-            "{ok} ok, {failed} failed, {pending} pending, {skipped} skipped (not owed to the receiver)"
-        );
+        let mut counts = format!("{ok} ok, {failed} failed, {pending} pending");
+        if skipped > 0 {
+            counts += &format!(", {skipped} skipped (not owed to the receiver)");
+        }
         rows.push(["outcomes".to_owned(), counts]);
     }
     rows
@@ -227,6 +238,17 @@ fn messages_table(outcome: &Outcome) -> String {
     table::text(&messages)
 }
 
+/// Formats a number whose `key` ends with a unit of time, such as `p50_ns`, and returns it after the rest of the key.
+fn format_time<'a>(key: &'a str, value: &Value) -> Option<(&'a str, String)> {
+    let (suffix, unit_ns) = TIME_SUFFIXES.into_iter().find(|(suffix, _)| key.ends_with(suffix))?;
+    let number = value.as_f64()?;
+    #[allow(clippy::float_arithmetic, reason = "printing a result cannot affect any run")]
+    let ns = (number.abs() * unit_ns as f64) as u64;
+    let sign = if number < 0.0 { "-" } else { "" };
+    let time = if (1..1_000).contains(&ns) { format!("{ns}ns") } else { format_rounded(ns / 1_000) };
+    Some((key.strip_suffix(suffix)?, format!("{sign}{time}")))
+}
+
 /// Formats a value from a lab's outcome as plain text. A table of tables gets one line per entry.
 fn format_value(value: &Value) -> String {
     let nested = |value: &Value| match value {
@@ -243,7 +265,10 @@ fn format_value(value: &Value) -> String {
         Value::Array(items) if !items.is_empty() => items.iter().map(nested).collect::<Vec<_>>().join(", "),
         Value::Object(fields) if !fields.is_empty() => {
             let separator = if fields.values().any(Value::is_object) { "\n" } else { ", " };
-            let entries = fields.iter().map(|(key, value)| format!("{key}: {}", nested(value)));
+            let entries = fields.iter().map(|(key, value)| match format_time(key, value) {
+                Some((name, time)) => format!("{name}: {time}"),
+                None => format!("{key}: {}", nested(value)),
+            });
             entries.collect::<Vec<_>>().join(separator)
         }
         Value::Null | Value::Array(_) | Value::Object(_) => "none".to_owned(),
@@ -344,6 +369,13 @@ mod tests {
         assert_eq!(["true", "null", "[]", r#""b""#].map(format), ["yes", "none", "none", "b"]);
         assert_eq!(format(r#"{"l1":"b","l2":null,"seen":[1,2]}"#), "l1: b, l2: none, seen: (1, 2)");
         assert_eq!(format(r#"{"a":{"x":1,"y":2},"b":{}}"#), "a: (x: 1, y: 2)\nb: none");
+    }
+
+    #[test]
+    fn times_get_their_unit() {
+        let times = serde_json::json!({"count": 5, "p50_ns": 11561829.0, "min_ns": 80, "offset_ms": -0.25, "max_us": null});
+
+        assert_eq!(format_value(&times), "count: 5, p50: 11.6ms, min: 80ns, offset: -250us, max_us: none");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::file::System;
 use super::line::{Line, Verb};
-use super::output::tail;
+use super::output::{printable, tail};
 use super::protocol::{ESCAPED, IN_BACKGROUND, Report};
 use super::rows::{Rows, UNMATCHED};
 use super::terms::Terms;
@@ -29,6 +29,7 @@ const MAX_OPERATIONS: u64 = 5_000_000;
 /// By how much a program's timestamp may be outside the run.
 const CLOCK_TOLERANCE_US: u64 = 1_000_000;
 
+const HAS_FAILED: &str = "has failed";
 const AFTER_THE_END: &str = "it came after the end of the run; flush the output, or print the line's time";
 const NO_OPERATION: &str =
     "reported no operation, nor did any other node: print `@start`, `@publish` or `@value` on stdout";
@@ -109,16 +110,14 @@ pub(super) fn log_path(logs: &Path, node: &str) -> PathBuf {
 
 impl NodeState {
     fn add_malformed(&mut self, text: &str, why: &'static str) {
-        self.malformed
-            .entry(why)
-            .or_insert_with(|| Malformed { count: 0, first: tail(text.as_bytes()).concat() })
-            .count += 1;
+        self.malformed.entry(why).or_insert_with(|| Malformed { count: 0, first: printable(text) }).count +=
+            1;
     }
 
     fn problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
         if let Some(failure) = &self.failure {
-            problems.push(Problem::new(format!("has failed ({failure})")));
+            problems.push(Problem::new(format!("{HAS_FAILED} ({failure})")));
         }
         if self.has_escaped {
             problems.push(Problem::new(ESCAPED));
@@ -345,6 +344,26 @@ impl<'a> Observer<'a> {
         self.nodes.iter().any(|node| node.failure.is_some())
     }
 
+    /// Returns whether any program has failed.
+    pub fn has_failed(&self) -> bool {
+        self.fatal.is_some() || self.has_failed_client()
+    }
+
+    /// Describes each different failure of a program in several lines, which end with its output. The first line is also
+    /// the start of a note.
+    pub fn failures(&self) -> Vec<String> {
+        let mut failures = Vec::new();
+        for (problem, nodes) in self.problems(false) {
+            if problem.phrase.starts_with(HAS_FAILED) {
+                let name = &self.system.nodes[nodes[0]].name;
+                let output = self.describe_output(nodes[0], "\n  ");
+                failures.push(format!("{name} {}{}\n{output}", problem.phrase, problem.details));
+            }
+        }
+        failures.extend(self.error());
+        failures
+    }
+
     /// Returns the recording of a run with `faults`, with the times since time 0, and the notes on it.
     pub fn finish(&mut self, faults: Vec<FaultSpan>) -> (Recording, Vec<String>) {
         for (node, text) in self.rows.unmatched() {
@@ -357,10 +376,14 @@ impl<'a> Observer<'a> {
         for name in self.values.remove(|name| self.rows.has_kind(name)) {
             notes.push(format!("ignoring `@value {name}`, because a kind of operation has that name"));
         }
-        notes.extend(self.stopped_waiting());
+        let on_waiting = self.stopped_waiting();
         let first_fault_us = faults.first().map(|fault| fault.from_us.saturating_add(self.epoch_us));
         let (mut log, on_deliveries) = std::mem::take(&mut self.rows).finish(first_fault_us);
-        notes.extend(on_deliveries);
+        // A failed program explains the missing operations, and waiting longer would not change the verdict.
+        if !self.has_failed() {
+            notes.extend(on_waiting);
+            notes.extend(on_deliveries);
+        }
         log.start_at(self.epoch_us);
         notes.extend(self.notes_on_nodes(log.counts() == Default::default() && self.values.size == 0));
 
@@ -377,6 +400,14 @@ impl<'a> Observer<'a> {
 
     /// Returns one note for each problem, with the output of the first node that has it.
     fn notes_on_nodes(&self, is_run_empty: bool) -> Vec<String> {
+        let problems = self.problems(is_run_empty).into_iter();
+        problems
+            .map(|(Problem { phrase, details }, nodes)| self.note(nodes[0], &(phrase + &details)))
+            .collect()
+    }
+
+    /// Returns each different problem, with the indices of the nodes that have it.
+    fn problems(&self, is_run_empty: bool) -> Vec<(Problem, Vec<usize>)> {
         let mut found: Vec<(Problem, Vec<usize>)> = Vec::new();
         for (index, state) in self.nodes.iter().enumerate() {
             let entry = self.system.entry(&self.system.nodes[index]);
@@ -384,7 +415,7 @@ impl<'a> Observer<'a> {
             if state.has_finished && entry.ends_in_background() {
                 problems.push(Problem::new(IN_BACKGROUND));
             }
-            if is_run_empty && (entry.client || self.clients().next().is_none()) {
+            if is_run_empty && !self.has_failed() && (entry.client || self.clients().next().is_none()) {
                 problems.push(Problem::new(NO_OPERATION));
             }
             for problem in problems {
@@ -395,14 +426,12 @@ impl<'a> Observer<'a> {
             }
         }
 
-        let mut notes = Vec::new();
-        for (Problem { phrase, mut details }, nodes) in found {
+        for (problem, nodes) in &mut found {
             if nodes.len() > 1 {
-                details += &concerning(nodes.iter().map(|index| &*self.system.nodes[*index].name));
+                problem.details += &concerning(nodes.iter().map(|index| &*self.system.nodes[*index].name));
             }
-            notes.push(self.note(nodes[0], &(phrase + &details)));
         }
-        notes
+        found
     }
 
     fn note(&self, index: usize, what: &str) -> String {

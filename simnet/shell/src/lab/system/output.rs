@@ -125,12 +125,29 @@ impl LogFile {
     }
 }
 
-/// Returns the last lines of `output`, fit for a terminal.
+/// Returns the last lines of `output`, fit for a terminal. It omits what would push an error out of them: values, and
+/// Rust's backtraces.
 pub(super) fn tail(output: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(output);
-    let last = text.rsplit(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty()).take(TAIL_LINES);
-    let mut lines: Vec<String> =
-        last.map(|line| sanitize(line).chars().take(TAIL_LINE_CHARS).collect()).collect();
-    lines.reverse();
-    lines
+    let mut lines = Vec::new();
+    let mut is_in_backtrace = false;
+    for line in text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty()) {
+        is_in_backtrace =
+            line.eq_ignore_ascii_case("stack backtrace:") || (is_in_backtrace && is_frame(line));
+        let is_about_backtrace = line.starts_with("note: ") && line.contains("RUST_BACKTRACE");
+        if !is_in_backtrace && !is_about_backtrace && !is_value(line) {
+            lines.push(line);
+        }
+    }
+    lines[lines.len().saturating_sub(TAIL_LINES)..].iter().map(|line| printable(line)).collect()
+}
+
+/// Returns the beginning of a line, fit for a terminal.
+pub(super) fn printable(line: &str) -> String {
+    sanitize(line.trim()).chars().take(TAIL_LINE_CHARS).collect()
+}
+
+/// Returns whether a line of a backtrace is a numbered function or its location.
+fn is_frame(line: &str) -> bool {
+    line.starts_with("at ") || line.split_once(": ").is_some_and(|(number, _)| number.parse::<u32>().is_ok())
 }

@@ -183,9 +183,13 @@ impl Run<'_> {
 
         let locations = NodeLocations::new(&self.roster.names, self.placed.as_ref());
         report.times = Times::of(&recording, &locations, self.measure.reporting(self.arguments.time_series));
-        report.notes.extend(report.times.failover_note());
-        report.notes.extend(observer.terms.note(report.times.latencies.contains_key(FAILOVER)));
-        report.notes.extend(caveats(&recording, &self.roster.names, None));
+        report.failures = observer.failures();
+        // Advice on the measures would distract from a failure.
+        if !observer.has_failed() {
+            report.notes.extend(report.times.failover_note());
+            report.notes.extend(observer.terms.note(report.times.latencies.contains_key(FAILOVER)));
+            report.notes.extend(caveats(&recording, &self.roster.names, None));
+        }
 
         let values = observer.values.medians(&self.roster.names, &mut report.notes);
         if !values.is_empty() {

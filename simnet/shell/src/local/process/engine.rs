@@ -141,12 +141,13 @@ impl<P: Process> Engine<P> {
         self
     }
 
-    /// Also records the process's state, as its [`View`](Observe::View).
+    /// Also records the process's state, as [`Observe::recorded_state`] returns it.
     pub fn recording_views(mut self) -> Self
     where
         P: Observe,
     {
-        self.view = Some(|process| serde_json::to_value(process.view()).unwrap_or(Value::Null));
+        self.view =
+            Some(|process| simnet_core::panics::quietly(|| process.recorded_state()).unwrap_or(Value::Null));
         self
     }
 
@@ -227,7 +228,7 @@ impl<P: Process> Engine<P> {
         self.record(now_us, Kind::Deliver, Detail::message(from, id, message.name()));
         self.tally.delivered += 1;
         if let Some(exchanges) = &mut self.exchanges {
-            exchanges.push(Exchange::new(Direction::Received, from, &message));
+            exchanges.push(Exchange::new(Direction::Received, from, &message, &self.names));
         }
         self.handle(now_us, Box::new(move |process, ctx| process.receive(from, message, ctx)))
     }
@@ -393,7 +394,7 @@ impl<P: Process> Engine<P> {
         let id = self.record_send(self.identity.me, to, &message, now_us);
         let name = message.name();
         if let Some(exchanges) = &mut self.exchanges {
-            exchanges.push(Exchange::new(Direction::Sent, to, &message));
+            exchanges.push(Exchange::new(Direction::Sent, to, &message, &self.names));
         }
         if Some(to) == self.gateway {
             self.record_of(to, now_us, Kind::Deliver, Detail::message(self.identity.me, id, name));

@@ -231,6 +231,7 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> NodeCore for TypedCore<P
                 Action::Output(output) => {
                     if let Some(narrator) = &mut self.narrator {
                         narrator.report_repetitions();
+                        narrator.show_output(&|names| P::output_label(&output, names));
                         print_lines(narrator);
                     }
                     (self.notify)(Notification::Output(&output));

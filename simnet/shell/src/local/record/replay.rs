@@ -147,6 +147,16 @@ fn replay(trace: &Trace, roster: &Roster, processes: &mut dyn Processes) -> Resu
     Ok(Replayed { header, tally: replayer.tally, violation })
 }
 
+/// Returns the two forms that the JSON of a sent message can have. A trace omits an enum's tag from the body if it
+/// equals the message's name.
+pub(crate) fn message_forms(send: &Event) -> [Value; 2] {
+    let name = send.name.as_deref().unwrap_or_default();
+    match &send.body {
+        Some(body) => [json!({ name: body }), body.clone()],
+        None => [json!(name), Value::Null],
+    }
+}
+
 /// Replays the events of a trace one at a time.
 struct Replayer<'a> {
     seed: u64,
@@ -234,12 +244,7 @@ impl Replayer<'_> {
 
     fn sent(&mut self, from: NodeId, event: &Event, name: &str) -> Result<(), Violation> {
         let to = self.find(event.peer.as_ref());
-        // A trace may omit an enum's tag from the body if it equals the message name, so try both forms.
-        let forms = match &event.body {
-            Some(body) => [json!({ name: body }), body.clone()],
-            None => [json!(name), Value::Null],
-        };
-        let message = forms.iter().find_map(|json| self.processes.read_message(json));
+        let message = message_forms(event).iter().find_map(|json| self.processes.read_message(json));
         let (Some(to), Some(mut message), Some(id)) = (to, message, event.id) else {
             let got = format!("{name} {:?}", event.body);
             return Err(self.mismatch(from, "a message of this protocol", &got));

@@ -59,12 +59,13 @@ function holds(term, event, run) {
   }
 }
 
-/** Returns the lowercase text that a search matches: the event's fields and the resulting state. */
+/** Returns the lowercase text that a search matches: the event's label, all its fields and the resulting state. */
 function textOf(event, run) {
   if (event.text === undefined) {
     const step = run.stepOf(event);
     const states = event === step.events[0] ? step.events.filter((other) => ROWLESS_KINDS.has(other.kind)) : [];
-    const parts = [event.kind, event.node, event.peer, run.nameOf(event), event.why, run.summaryOf(event), ...states.map((state) => state.summary)];
+    const whole = event.whole ?? event.message?.send?.whole;
+    const parts = [event.kind, event.node, event.peer, run.nameOf(event), event.why, run.summaryOf(event), whole, ...states.map((state) => state.summary)];
     event.text = parts.filter((word) => word !== undefined).join(" ").toLowerCase();
   }
   return event.text;

@@ -1,4 +1,4 @@
-// The side panel: the selected event, its message, its step, and each node's state before and after.
+// The side panel: the selected event, its message, each node's state before and after, and its step.
 
 /**
  * @param {Run} run
@@ -7,7 +7,7 @@
  */
 function inspect(run, event, page) {
   if (!event) return [h("p", { class: "hint" }, "This run has no events.")];
-  return [title(run, event, page), violationPart(run, event), messagePart(run, event, page), stepPart(run, event, page), statePart(run, event), clockPart(run, event)];
+  return [title(run, event, page), violationPart(run, event), messagePart(run, event, page), statePart(run, event), stepPart(run, event, page), clockPart(run, event)];
 }
 
 function title(run, event, page) {
@@ -65,8 +65,9 @@ function statePart(run, event) {
   nodeIndices.sort((one, other) => Number(other === actor) - Number(one === actor));
   const nodes = nodeIndices.map((nodeIndex) => nodeRows(run, nodeIndex, step));
   const what = event.kind === "violation" ? "the violating step" : "this step";
+  const nameLength = Math.max("node".length, ...nodeIndices.map((nodeIndex) => run.nodes[nodeIndex].length));
   return section("State of each node", "state-part",
-    h("table", { class: "states" },
+    h("table", { class: "states", style: `--name-length:${nameLength}` },
       h("thead", {}, h("tr", {}, h("th", { scope: "col" }, "node"), h("th", { scope: "col" }, `before ${what}`), h("th", { scope: "col" }, "after"))),
       nodes));
 }

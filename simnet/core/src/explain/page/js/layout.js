@@ -7,6 +7,9 @@ const ROW_HEIGHT = 26;
 const TOP_MARGIN = 14;
 /** The extra height of a long time gap in the compact scale, in pixels. */
 const GAP_HEIGHT = 22;
+/** The width in which most descriptions fit, in pixels. Columns give way to it, as long as their arrows have room for names. */
+const WHOLE_TEXT_WIDTH = 560;
+const LABELED_COLUMN_WIDTH = 76;
 
 class Layout {
   /**
@@ -36,7 +39,9 @@ class Layout {
     const left = this.gutter + this.lanes * 8 + 8;
     const descriptionWidth = Math.max(250, this.view.width * 0.36);
     const available = this.view.width - left - descriptionWidth;
-    this.column = Math.max(24, Math.min(128, available / Math.max(1, this.order.length)));
+    const count = Math.max(1, this.order.length);
+    const besideWholeText = Math.max(LABELED_COLUMN_WIDTH, (this.view.width - left - WHOLE_TEXT_WIDTH) / count);
+    this.column = Math.max(24, Math.min(128, available / count, besideWholeText));
     this.x = run.nodes.map(() => undefined);
     this.order.forEach((nodeIndex, at) => (this.x[nodeIndex] = left + this.column * (at + 0.5)));
     this.left = left;

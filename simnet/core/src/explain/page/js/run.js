@@ -84,7 +84,7 @@ class Run {
     return event.body ?? event.message?.body;
   }
 
-  /** Like `bodyOf`, but in compact text notation. */
+  /** Returns the label, or else the body in compact text notation. */
   summaryOf(event) {
     return event.summary ?? event.message?.summary ?? "";
   }

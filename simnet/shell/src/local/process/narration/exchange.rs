@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 use simnet_core::diagram::Outline;
-use simnet_core::panics::quietly;
+use simnet_core::labels::checked_label;
 use simnet_core::record::body_of;
 use simnet_core::trace::{Event, Header, Kind, Name, Trace};
-use simnet_core::{Message, NodeId, WorldKind};
+use simnet_core::{Message, Names, NodeId, WorldKind};
 
 /// A message that encodes to more bytes is shown by its size, because converting it would slow the node down.
 const MAX_DESCRIBED_BYTES: usize = 4 << 10;
@@ -29,14 +29,14 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    pub fn new(direction: Direction, peer: NodeId, message: &impl Message) -> Self {
+    pub fn new(direction: Direction, peer: NodeId, message: &impl Message, names: &[Name]) -> Self {
         let name = message.name();
         let body = match postcard::experimental::serialized_size(message) {
             Ok(bytes) if bytes > MAX_DESCRIBED_BYTES => Some(format!("({bytes} bytes)").into()),
-            // A student's decoder may panic, which the handler of the message then reports.
-            _ => match quietly(|| message.decoded_fields()) {
-                Ok(Some(fields)) => Some(fields.into()),
-                _ => body_of(message, name),
+            _ => match checked_label(&|| message.label(&Names::from_list(names))) {
+                Some(label) if label.is_empty() => None,
+                Some(label) => Some(label.into()),
+                None => body_of(message, name),
             },
         };
         Exchange { direction, peers: vec![peer], name, body }

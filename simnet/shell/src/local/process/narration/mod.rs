@@ -10,9 +10,10 @@ mod tests;
 
 pub(crate) use exchange::{Direction, Exchange};
 
-use simnet_core::NodeId;
+use simnet_core::labels::checked_label;
 use simnet_core::text::{plural, truncate};
 use simnet_core::trace::Name;
+use simnet_core::{Names, NodeId};
 use std::collections::BTreeMap;
 
 /// The interval between two ticks, in microseconds. Summaries and waits are printed at a tick.
@@ -191,6 +192,18 @@ impl Narrator {
     pub fn report_repetitions(&mut self) {
         if self.recent.iter().any(|recent| recent.repetitions > 0) {
             self.report_counts();
+        }
+    }
+
+    /// Shows the label of an output, if it has one. A flood of outputs is not counted, because stdout has them all.
+    pub fn show_output(&mut self, label: &dyn Fn(&Names) -> Option<String>) {
+        let Some(label) = checked_label(&|| label(&Names::from_list(&self.names))) else { return };
+        let traffic = self.traffic.entry("output").or_default();
+        traffic.lines += 1;
+        traffic.is_flood |= traffic.lines > MAX_LINES_PER_TYPE;
+        if !traffic.is_flood {
+            self.report_counts();
+            self.add_line(self.now_us, &format!("{} ● output {label}", self.name()));
         }
     }
 

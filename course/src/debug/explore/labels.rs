@@ -1,0 +1,31 @@
+//! The text by which the explorer lists a message in flight.
+
+use simnet::LabeledTrace;
+use simnet::explorer::{InFlight, Position};
+use simnet::trace::Kind;
+
+/// Returns the text of each message of `position`, as the diagram of `labeled` shows it. Messages on one link that
+/// would look alike keep all their fields, so that the user can choose between them.
+pub fn of_messages(position: &Position, labeled: &LabeledTrace) -> Vec<String> {
+    let labels: Vec<Option<String>> =
+        position.messages.iter().map(|message| with_label(message, labeled)).collect();
+    let messages = position.messages.iter().zip(&labels);
+
+    let mut texts = Vec::new();
+    for (message, label) in messages.clone() {
+        let on_link =
+            messages.clone().filter(|(other, _)| other.from == message.from && other.to == message.to);
+        let alike = on_link.filter(|(_, other)| *other == label).count();
+        match label {
+            Some(label) if alike == 1 => texts.push(label.clone()),
+            _ => texts.push(message.text.clone()),
+        }
+    }
+    texts
+}
+
+fn with_label(message: &InFlight, labeled: &LabeledTrace) -> Option<String> {
+    let id = *message.ids.first()?;
+    let send = labeled.trace.events.iter().rfind(|event| event.kind == Kind::Send && event.id == Some(id))?;
+    Some(format!("{} {}", send.name.as_ref()?, labeled.label(send)?).trim_end().to_owned())
+}

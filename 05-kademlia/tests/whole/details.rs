@@ -1,5 +1,34 @@
 //! Ungraded unit tests. They are here rather than in `src/`, so that the library is compiled only once.
 
+mod recorded_state {
+    use crate::network::{HOUR, id, peer, settings};
+    use kademlia::{Id, Message, Value};
+    use simnet::{NodeId, Observe};
+
+    #[test]
+    fn large_state_is_shown_in_part() {
+        let (mut solo, _) = peer(&[], settings());
+        for number in 0..100 {
+            let value = Value::Text("x".repeat(1_000));
+            let store = Message::Store {
+                rpc: Id::of("store"),
+                me: id(&[0x10]),
+                key: id(&[0, number]),
+                value,
+                lives: HOUR,
+            };
+            solo.receive(NodeId(1), store);
+        }
+
+        let state = solo.process().recorded_state();
+
+        assert_eq!(state["values"], 100);
+        assert_eq!(state["keys"].as_object().unwrap().len(), 8);
+        assert!(state["buckets"].to_string().contains("[10000000]"), "{state}");
+        assert!(state.to_string().len() < 1_000, "{state}");
+    }
+}
+
 mod key_transfer {
     use crate::network::{HOUR, contact, id, peer, settings};
     use kademlia::message::Timer;

@@ -309,6 +309,25 @@ fn the_side_panel_highlights_state_changes() {
 
 #[test]
 #[ignore = "needs chromium and chromedriver; run: cargo test -p peers --test page -- --include-ignored"]
+fn search_finds_labels_and_the_fields_that_they_omit() {
+    let mut recorded = &include_bytes!("../../../06-coordination/handout/run.jsonl")[..];
+    let trace = simnet::LabeledTrace::read(&mut recorded).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("run.html");
+    simnet::page::write(&simnet::page::Explained::of_labeled(&trace), &path).unwrap();
+    let browser = Browser::start();
+    browser.open(&path);
+
+    for query in ["kind:deliver name:create \"bar\"", "kind:deliver name:create with_stat"] {
+        browser.search(query);
+
+        let counter = browser.text("document.getElementById('matches').textContent");
+        assert_eq!(counter.rsplit(' ').next(), Some("1"), "{query}");
+    }
+}
+
+#[test]
+#[ignore = "needs chromium and chromedriver; run: cargo test -p peers --test page -- --include-ignored"]
 fn search_finds_events_and_filters_hide_them() {
     let trace = runs::forgetful_acceptor();
     let browser = browser_showing("search", &trace);

@@ -96,8 +96,8 @@ fn replay_picture(args: &Args, workspace: &Workspace, lab: &Lab) -> Result<u8> {
     let path = lab.folder.path.join(handout_dir::prefix(lab)).join(handout_dir::TRACE_FILE);
     if !path.is_file() {
         bail!(
-            "the handout of lab {} has no recorded run; next: cargo course run {1}, or cargo course replay {1} --test NAME \
-             (a failing test prints the whole command)",
+            "the handout of lab {} has no recorded run; next: cargo course replay {1} --test NAME --seed N \
+             (a failing test prints the whole command), or cargo course run {1}",
             lab.folder.name,
             lab.short()
         );

@@ -88,7 +88,7 @@ fn outdated_diagram_is_reported() {
 #[test]
 fn recorded_run_is_replayed_and_linked_without_a_build() {
     let (course, program) = course();
-    course.course(&["replay", "01"]).expect(2, &["has no recorded run"]);
+    course.course(&["replay", "01"]).expect_usage_error(&["has no recorded run"]);
     course.course_with_program(&program, &["pictures"]).expect(0, &["01-counter/run.jsonl: written\n"]);
     course.write("01-counter/README.md", "# Counter\n\n![A run](run.svg)\n");
     course.write("01-counter/src/lib.rs", "this does not compile");

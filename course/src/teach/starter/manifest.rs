@@ -344,8 +344,15 @@ debug = true
         let expected = r#"# The workspace.
 [workspace]
 resolver = "3"
-members = ["simnet", "10-raft", "workspace-hack"]
-default-members = ["simnet", "10-raft"]
+members = [
+    "simnet",
+    "10-raft",
+    "workspace-hack",
+]
+default-members = [
+    "simnet",
+    "10-raft",
+]
 exclude = ["simnet/fuzz"]
 
 [workspace.dependencies]

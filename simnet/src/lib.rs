@@ -3,6 +3,7 @@
 // These link targets take precedence over the README's, which are files of the repository.
 //! [guide]: program/index.html
 //! [`Process`]: Process
+//! [bully]: #real-sockets-and-files
 //!
 #![doc = include_str!("../README.md")]
 //!
@@ -30,6 +31,7 @@
 //! | find rare safety violations | [`adversary`] |
 //! | give a protocol a command line | `lab::Setup`, `lab::Shell`, `lab::conformance` (feature `lab`) |
 //! | read files and print results | [`text`], [`report`] |
+//! | run one node inside an async program | `local::NodeHandle` (feature `local`) |
 //! | serve external clients | `local::clients`, `local::gateway` (feature `local`) |
 //!
 //! A typical project implements [`Process`] and [`Observe`], lists its nodes in a [`Cluster`], states its
@@ -90,6 +92,10 @@
 //! With the feature `local`, `simnet::local` runs the same processes as operating system processes. It has 4
 //! transports: TCP, UDP with retransmission, plain UDP and, with the feature `zmq`, ZeroMQ. The traces of all
 //! nodes are merged and replayed under the same monitors as in the simulation.
+//!
+//! This program, `examples/bully.rs`, runs one protocol in the simulation and then over TCP:
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/bully.rs"), "```"))]
 //!
 //! # The message buffer model
 //!

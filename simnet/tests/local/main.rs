@@ -6,5 +6,7 @@
 mod clients;
 mod engine;
 mod gateway;
+#[cfg(feature = "lab")]
+mod handle;
 mod reliable;
 mod storage;

@@ -6,6 +6,8 @@
 //! [`LiveRun`](live_run::LiveRun) starts a whole cluster. Each start or restart of a node begins a new
 //! **incarnation** of that node.
 //!
+//! To run a node inside your own async program, use [`NodeHandle`].
+//!
 //! The recordings of all nodes are merged in causal order into one trace, which is then [replayed](replay).
 //! This lets the simulation's monitors check every state of a real run.
 //!
@@ -33,9 +35,11 @@ pub(crate) mod wire;
 #[doc(inline)]
 pub use clients::gateway;
 pub use disk::disk_space;
+pub use process::handle::NodeHandle;
 pub use process::{child, cluster, embedded, engine, node, peers, standalone, stop};
 pub use record::{recording, replay};
 pub use run::{host_load, live_run, world};
+pub use wire::dead_host::dead_host;
 pub use wire::{address, fault_injector, frame, mutation, transport, zmtp};
 
 // Internals that labs do not use directly.

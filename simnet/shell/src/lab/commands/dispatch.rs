@@ -41,7 +41,8 @@ impl Shell {
     /// If the command reaches a `todo!`, the program names it in one line and exits with status 2.
     ///
     /// # Panics
-    /// Panics if no protocol was added.
+    /// Panics if no protocol was added. The commands also panic inside `#[tokio::main]`, because they start their own
+    /// runtime. Call this from a plain `fn main`, or use a [`NodeHandle`](crate::local::NodeHandle) in an async program.
     pub fn main<C: Subcommand>(self, own: impl FnOnce(C) -> anyhow::Result<ExitCode>) -> ExitCode {
         // The explorer shows a `todo!` as the result of a step, from which the user can go back.
         if std::env::args_os().nth(1).is_none_or(|command| command != "position") {

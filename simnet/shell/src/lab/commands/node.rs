@@ -8,20 +8,18 @@ use crate::lab::execution::roles::{Roles, erased};
 use crate::lab::experiment;
 use crate::lab::protocol::setup::Setup;
 use crate::local::process::child::{Ended, is_watched};
-use crate::local::process::node::{NodeError, Options};
+use crate::local::process::node::{NodeError, Options, cluster_id};
 use crate::local::process::peers::{Host, PeerList};
 use crate::local::wire::address::listen_address;
 use crate::local::wire::fault_injector::WireFaults;
 use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, bail};
+use simnet_core::NodeId;
 use simnet_core::campaign::parse_seed;
 use simnet_core::delay::Delay;
 use simnet_core::random::Chance;
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED, print_error, wall_clock};
 use simnet_core::text::warn;
-use simnet_core::trace::Name;
-use simnet_core::{NodeId, TraceHash};
-use std::hash::Hasher;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -222,16 +220,6 @@ fn status(name: &str, ended: Result<Ended, NodeError>, is_client: bool) -> anyho
         Err(NodeError::Io(error)) => Err(error).context(name.to_string()),
         Err(error) => bail!("{name}: {error}"),
     }
-}
-
-/// Derives the ID of a manually started cluster from its protocol and node names.
-fn cluster_id(protocol: &str, names: &[Name]) -> u64 {
-    let mut hash = TraceHash::default();
-    hash.write(protocol.as_bytes());
-    for name in names.iter() {
-        hash.write(format!(" {name}").as_bytes());
-    }
-    hash.finish()
 }
 
 /// Returns a delay that is uniformly distributed between 0 and `max_ms` milliseconds.

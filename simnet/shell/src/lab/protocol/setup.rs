@@ -163,6 +163,9 @@ pub trait Setup:
     /// does not have to finish.
     ///
     /// It is called after every output, so use the `fold` and `count` methods of [`Progress`] instead of a scan.
+    ///
+    /// It is also called before any node is up. "Every node that is up has decided" is true at that moment, and would end
+    /// the run at once, so also require at least one output.
     fn is_done(&self, progress: &Progress<'_, Self::Node>) -> bool;
 
     /// Applies [`is_done`](Self::is_done) to the outputs of a simulation.

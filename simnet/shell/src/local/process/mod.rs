@@ -7,6 +7,7 @@ pub(crate) mod dns;
 pub mod embedded;
 pub mod engine;
 pub(super) mod fault_rules;
+pub(super) mod handle;
 mod narration;
 pub mod node;
 mod node_core;

@@ -22,9 +22,10 @@ use simnet_core::monitor::Violation;
 use simnet_core::storage::Write;
 use simnet_core::time::micros;
 use simnet_core::trace::{Kind, Name};
-use simnet_core::{NodeId, Observe, Tally};
+use simnet_core::{NodeId, Observe, Tally, TraceHash};
 use std::fmt;
 use std::future::{Future, poll_fn};
+use std::hash::Hasher;
 use std::io;
 use std::ops::AddAssign;
 use std::path::PathBuf;
@@ -94,6 +95,16 @@ impl FromStr for Options {
             Err(format!("node {} is out of range for a cluster of size {nodes}", options.me))
         }
     }
+}
+
+/// Derives the ID of a manually started cluster from its protocol and node names.
+pub(crate) fn cluster_id(protocol: &str, names: &[Name]) -> u64 {
+    let mut hash = TraceHash::default();
+    hash.write(protocol.as_bytes());
+    for name in names.iter() {
+        hash.write(format!(" {name}").as_bytes());
+    }
+    hash.finish()
 }
 
 /// Why a node stopped unexpectedly.
@@ -363,6 +374,8 @@ pub(super) async fn run_with_hosts(
     event_loop.record()?;
     ended?;
     event_loop.save().await?;
+    // Wait until the socket is closed, so that the same program can listen on its address again.
+    event_loop.wire.tasks.shutdown().await;
 
     let counts = event_loop.wire.counts();
     let wire = WireReport {

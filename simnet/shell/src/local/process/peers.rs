@@ -191,10 +191,15 @@ impl FromStr for PeerList {
 pub(crate) fn resolve_hosts(hosts: &[Host], listen: SocketAddr, address_book: &AddressBook) {
     let nodes = address_book.borrow().len();
     for (index, host) in hosts.iter().take(nodes).enumerate() {
-        match host.address() {
-            Some(known) => address_book.send_modify(|book| book[index] = reachable(&[known], listen)),
-            None => _ = tokio::spawn(resolve_name(host.clone(), index, listen, address_book.clone())),
-        }
+        resolve_host(host, index, listen, address_book);
+    }
+}
+
+/// Keeps the address of `host` current at `index` of `address_book`.
+pub(super) fn resolve_host(host: &Host, index: usize, listen: SocketAddr, address_book: &AddressBook) {
+    match host.address() {
+        Some(known) => address_book.send_modify(|book| book[index] = reachable(&[known], listen)),
+        None => _ = tokio::spawn(resolve_name(host.clone(), index, listen, address_book.clone())),
     }
 }
 
@@ -205,7 +210,7 @@ type AddressBook = watch::Sender<Vec<Option<SocketAddr>>>;
 /// still be valid.
 async fn resolve_name(host: Host, index: usize, listen: SocketAddr, address_book: AddressBook) {
     let mut interval = RESOLVE_RETRY_INTERVAL;
-    loop {
+    while !address_book.is_closed() {
         if let Ok(addresses) = dns::lookup(&host.name, host.port).await
             && let Some(address) = reachable(&addresses, listen)
         {

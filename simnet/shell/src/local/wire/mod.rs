@@ -4,6 +4,7 @@ mod accept;
 pub mod address;
 pub mod datagram;
 mod datagram_socket;
+pub(super) mod dead_host;
 mod dealer;
 mod dial;
 pub mod fault_injector;

@@ -53,6 +53,6 @@ impl Tcp {
             tasks.spawn(Dialer { framing, identity, peer, outgoing, counts, addresses }.run());
         }
         tasks.spawn(accept::serve(self.listener, framing, identity, arrived, counts.clone()));
-        Wire { me: identity.me, queues, envelopes, counts, _tasks: tasks }
+        Wire { me: identity.me, queues, envelopes, counts, tasks }
     }
 }

@@ -373,7 +373,7 @@ pub struct Wire {
     pub(crate) queues: Vec<Sender<OutgoingFrame>>,
     pub(crate) envelopes: Receiver<Envelope>,
     pub(crate) counts: Arc<WireCounts>,
-    pub(crate) _tasks: JoinSet<()>,
+    pub(crate) tasks: JoinSet<()>,
 }
 
 impl Wire {

@@ -17,7 +17,13 @@
 //! | [`client`], [`workload`] | the simulated client, and the programs that it runs |
 //! | [`request`], [`message`], [`error`] | requests, replies and errors |
 //! | [`node`], [`rules`], [`setup`] | the process type, the invariants, and the test clusters |
-//! | [`front`] | ZooKeeper's wire protocol, and the command line |
+//! | [`front`] | ZooKeeper's wire protocol, the client for real servers, and the command line |
+//!
+//! # Example
+//!
+//! This is `examples/lead.rs`. `examples/watch.rs` sets a znode, or watches it.
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/lead.rs"), "```"))]
 
 #[cfg(not(unix))]
 compile_error!(

@@ -1,10 +1,10 @@
 //! `coordination elect`, which runs one contender of a leader election. Provided code.
 
-use crate::error::Error;
 use crate::front::commands::Server;
-use crate::recipes::lock::{self, Lock};
-use crate::zk::{Step, Stop, Zk};
+use crate::front::leadership::{Leadership, LeadershipError};
+use crate::recipes::lock::Lock;
 use clap::Args;
+use simnet::lab::block_on;
 use simnet::text::{plural, print_line, warn};
 
 /// The znode under which the contenders queue.
@@ -31,33 +31,39 @@ impl Elect {
     pub fn run(&self) -> anyhow::Result<()> {
         let name = self.name.clone().unwrap_or_else(|| format!("contender{}", std::process::id()));
         let mut remote = self.server.connect(&name)?;
-        if let Some(timeout) = remote.granted_timeout() {
-            print_line(format_args!("{name}: has a session that expires after {timeout:?} of silence"));
+        let timeout = remote.granted_timeout();
+        print_line(format_args!("{name}: has a session that expires after {timeout:?} of silence"));
+        // The first contender finds no root.
+        let ahead = remote.children(ROOT).unwrap_or_default().len();
+        if ahead > 0 {
+            print_line(format_args!("{name}: waits behind {}", plural(ahead, "contender")));
         }
 
-        let reason = match contend(&mut remote, &name) {
-            Ok(()) => "its znode was deleted",
-            Err(Stop::Error(Error::SessionExpired)) => "its session has expired",
-            Err(Stop::Error(Error::ConnectionLoss)) => "the server is unreachable",
-            Err(stop) => anyhow::bail!("{name}: {ROOT}: {stop}"),
+        let mut leadership = Leadership::contend(remote, ROOT)?;
+        let reason = match block_on(async { Ok(print_changes(&mut leadership, &name).await) })? {
+            LeadershipError::Deleted => "its znode was deleted",
+            LeadershipError::Expired => "its session has expired",
+            LeadershipError::Unreachable => "the server is unreachable",
+            error => anyhow::bail!("{name}: {ROOT}: {error}"),
         };
         warn(format_args!("{name}: is out of the election, because {reason}; next: start it again"));
         Ok(())
     }
 }
 
-/// Joins the election, and returns once this contender has been the leader and its znode is gone.
-fn contend(zk: &mut dyn Zk, name: &str) -> Step<()> {
-    zk.ensure(ROOT)?;
-    let ahead = zk.children(ROOT)?.len();
-    if ahead > 0 {
-        print_line(format_args!("{name}: waits behind {}", plural(ahead, "contender")));
+/// Prints each change of leadership, until the contender is out of the election.
+async fn print_changes(leadership: &mut Leadership, name: &str) -> LeadershipError {
+    loop {
+        match leadership.changed().await {
+            Ok(Some(Lock { path, token })) => {
+                print_line(format_args!(
+                    "{name}: is the leader, with the znode {path} and the fencing token {token}"
+                ));
+            }
+            Ok(None) => {
+                print_line(format_args!("{name}: stops leading, because its session may have expired"))
+            }
+            Err(error) => return error,
+        }
     }
-
-    let Lock { path, token } = lock::lead(zk, ROOT)?;
-    print_line(format_args!("{name}: is the leader, with the znode {path} and the fencing token {token}"));
-    while zk.exists_and_watch(&path)?.is_some() {
-        zk.wait_for(&path)?;
-    }
-    Ok(())
 }

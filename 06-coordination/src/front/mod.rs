@@ -4,19 +4,24 @@
 //! | module | contents |
 //! |---|---|
 //! | [`jute`], [`wire`] | encoding and decoding, for both clients and servers |
-//! | [`gateway`], [`serve`], `standalone` | the TCP server for real ZooKeeper clients |
+//! | [`gateway`], [`serve`], `standalone`, `session_log` | the TCP server for real ZooKeeper clients |
 //! | [`inspect`], [`traffic`] | four-letter monitoring commands, and their statistics |
-//! | [`remote`] | the [client API](crate::zk) over TCP |
+//! | [`remote`], `session`, `connection` | the [client API](crate::zk) over TCP |
+//! | [`leadership`] | a leader election for your own program |
 //! | [`commands`], `election`, [`mod@shell`] | the client commands and the interactive shell |
 
 pub mod commands;
+mod connection;
 #[doc(hidden)]
 pub mod election;
 pub mod gateway;
 pub mod inspect;
 pub mod jute;
+pub mod leadership;
 pub mod remote;
 pub mod serve;
+mod session;
+mod session_log;
 pub mod shell;
 // This module is public only so that the tests in `tests/whole/` can run the server in virtual time.
 #[doc(hidden)]

@@ -48,6 +48,9 @@ pub struct Serve {
     /// Record a replayable trace of all events in this directory.
     #[arg(long)]
     traces: Option<PathBuf>,
+    /// Print a line whenever a session is opened, resumed, closed, expired or recovered.
+    #[arg(long, conflicts_with = "traces")]
+    debug: bool,
 }
 
 /// The flags that a standalone server and a replicated ensemble have in common.
@@ -136,7 +139,8 @@ impl Serve {
             // A trace is replayed on `Node`, so it must be recorded from one.
             run_server(Node::Server(Box::new(server)), standalone, gateway, signals).await
         } else {
-            run_server(StandaloneServer::new(server), standalone, gateway, signals).await
+            let server = StandaloneServer::new(server).logging_sessions(self.debug);
+            run_server(server, standalone, gateway, signals).await
         }
     }
 }

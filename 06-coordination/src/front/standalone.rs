@@ -6,10 +6,12 @@
 //! - After a pause of the whole process, the pings of its clients are waiting in their sockets. This process
 //!   postpones the expiration of sessions, so that it reads them first.
 
+use crate::front::session_log::{Cause, SessionSnapshot};
 use crate::message::Message;
 use crate::node::{Node, Output, Timer, View};
 use crate::request::{Request, Zxid};
 use crate::server::Server;
+use crate::tree::Tree;
 use simnet::{Context, NodeId, Observe, Process, StateMachine, Time};
 use std::convert::identity;
 use std::sync::Arc;
@@ -29,6 +31,7 @@ pub struct StandaloneServer {
     next_snapshot: Time,
     /// When [`Timer::Expire`] last fired.
     last_expiration: Time,
+    logs_sessions: bool,
 }
 
 impl StandaloneServer {
@@ -40,6 +43,34 @@ impl StandaloneServer {
             snapshot_zxid: None,
             next_snapshot: Time::ZERO,
             last_expiration: Time::ZERO,
+            logs_sessions: false,
+        }
+    }
+
+    /// Sets whether the server prints each change of its sessions to stderr.
+    pub(super) fn logging_sessions(self, logs_sessions: bool) -> Self {
+        StandaloneServer { logs_sessions, ..self }
+    }
+
+    fn tree(&self) -> &Tree {
+        let Node::Server(server) = &self.node else { unreachable!("`new` takes a server") };
+        server.tree()
+    }
+
+    /// Calls a handler of the server. If the event is a `cause` of changes to the sessions, it may also log them.
+    fn run_and_log(
+        &mut self,
+        cause: Option<Cause>,
+        ctx: &mut Context<'_, Self>,
+        handler: impl FnOnce(&mut Node, &mut Context<'_, Node>),
+    ) {
+        match cause {
+            Some(cause) if self.logs_sessions => {
+                let before = SessionSnapshot::of(self.tree());
+                self.run(ctx, handler);
+                before.log_changes(&cause, self.tree());
+            }
+            _ => self.run(ctx, handler),
         }
     }
 
@@ -52,14 +83,13 @@ impl StandaloneServer {
 
     /// Takes a snapshot if the tree has changed. Storage skips it if it would not fit or would not save space.
     fn shrink_journal(&mut self, ctx: &mut Context<'_, Self>) {
-        let Node::Server(server) = &self.node else { return };
-        let zxid = Some(server.tree().zxid());
+        let zxid = Some(self.tree().zxid());
         if zxid == self.snapshot_zxid || ctx.steady() < self.next_snapshot {
             return;
         }
         self.snapshot_zxid = zxid;
         self.next_snapshot = ctx.steady() + SNAPSHOT_INTERVAL;
-        ctx.storage().checkpoint_in_background(&(), Arc::new(server.tree().snapshot()), &());
+        ctx.storage().checkpoint_in_background(&(), Arc::new(self.tree().snapshot()), &());
         ctx.storage().sync();
     }
 }
@@ -71,7 +101,7 @@ impl Process for StandaloneServer {
 
     fn start(&mut self, ctx: &mut Context<'_, Self>) {
         self.last_expiration = ctx.steady();
-        self.run(ctx, Node::start);
+        self.run_and_log(Some(Cause::Recovery), ctx, Node::start);
     }
 
     fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Context<'_, Self>) {
@@ -85,7 +115,7 @@ impl Process for StandaloneServer {
             }
             _ => {}
         }
-        self.run(ctx, |node, ctx| node.receive(from, message, ctx));
+        self.run_and_log(Cause::of(&message), ctx, |node, ctx| node.receive(from, message, ctx));
     }
 
     fn alarm(&mut self, timer: Timer, ctx: &mut Context<'_, Self>) {
@@ -104,7 +134,8 @@ impl Process for StandaloneServer {
             self.snapshot_zxid = None;
         }
 
-        self.run(ctx, |node, ctx| node.alarm(timer, ctx));
+        let cause = if timer == Timer::Expire { Some(Cause::ExpirationCheck) } else { None };
+        self.run_and_log(cause, ctx, |node, ctx| node.alarm(timer, ctx));
         if self.is_disk_full {
             self.shrink_journal(ctx);
         }

@@ -75,6 +75,9 @@ pub fn unlock(zk: &mut dyn Zk, lock: &Lock) -> Step<()> {
 /// Waits until this client is elected leader among the candidates at `root`. It remains leader until its
 /// session ends or it calls [`unlock`].
 ///
+/// With a real server, use [`Leadership`](crate::front::leadership::Leadership), which calls this function and also
+/// reports when the client no longer leads. Under tokio's `spawn_blocking`, a waiting call keeps the process from exiting.
+///
 /// # Errors
 /// Like [`lock`], fails with `SessionExpired` if the client's own znode has disappeared, and passes on any
 /// error from `zk`.

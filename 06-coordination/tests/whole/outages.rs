@@ -8,9 +8,10 @@ use coordination::front::wire;
 use coordination::message::Granted;
 use coordination::request::{Event, EventType, Kind, Request, Response};
 use coordination::zk::Zk;
-use simnet::test_kit::TIMEOUT;
+use simnet::test_kit::{Program, TIMEOUT, wait_for};
 use std::io::Write;
 use std::net::TcpListener;
+use std::process::Command;
 use std::thread;
 
 #[test]
@@ -61,4 +62,34 @@ fn waiting_client_keeps_its_watch_and_its_identity_across_a_restart() {
     assert_eq!(became, Ok(EventType::Created));
     let Ok(Response::Identities(identities)) = identities else { panic!("whoAmI failed: {identities:?}") };
     assert!(identities.iter().any(|identity| identity.id == "ada"), "{identities:?}");
+}
+
+#[test]
+fn idle_client_resumes_its_session_after_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = ["--debug", "--data", directory.path().to_str().unwrap()];
+    let first = Server::start_on_reserved_port(&flags);
+    let port = first.port().to_string();
+    let mut idle = first.connect();
+    idle.create("/member", b"", Kind::Ephemeral, false).unwrap();
+    idle.get_and_watch("/member").unwrap();
+
+    drop(first);
+    let second = Server::start(&port, &flags);
+
+    wait_for("the session is resumed", || second.program.log().find("session 0x1 resumed by 127.0.0.1"));
+    second.connect().set("/member", b"new", -1).unwrap();
+    assert_eq!(wait_for("the watch fires", || idle.news().pop()).path, "/member");
+}
+
+#[test]
+fn debug_log_shows_an_expiry() {
+    let server = Server::start("0", &["--debug", "--tick", "100ms"]);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_coordination"));
+    let client = Program::start(command.args(["shell", "--port", server.port()]));
+    server.wait_for_line("session 0x1 opened by 127.0.0.1, with a timeout of 2000 ms");
+
+    client.signal("KILL");
+
+    server.wait_for_line("session 0x1 expired; it had 0 ephemeral znodes");
 }

@@ -36,11 +36,20 @@
 //! | [`endpoint`] | the address of a group: `epgm://INTERFACE;GROUP:PORT` |
 //! | [`socket`] | the UDP sockets of a node |
 //! | [`node`] | the roles as one [`Process`](simnet::Process) |
+//! | [`group`] | a source or a receiver for your own program |
 //! | [`rules`] | the invariants |
 //! | [`setup`] | the cluster, its faults and the liveness goal |
+//!
+//! # Example
+//!
+//! This is `examples/group.rs`.
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/group.rs"), "```"))]
 
 mod deprecated;
 pub mod endpoint;
+pub mod group;
+mod losses;
 pub mod node;
 mod operations;
 pub mod packet;

@@ -1,6 +1,6 @@
-//! Decides from a receiver's outputs whether `mcast subscribe` has missed messages. Provided code.
+//! Decides from a receiver's outputs whether it has missed messages. Provided code.
 
-use mcast::{Output, Tsi};
+use crate::{Output, Tsi};
 use simnet::text::plural;
 use std::collections::VecDeque;
 
@@ -10,8 +10,6 @@ const MAX_ENDED_SESSIONS: usize = 4_096;
 /// What a subscriber knows about the messages that it has missed.
 #[derive(Default)]
 pub struct Losses {
-    /// Whether any warning has been returned.
-    pub any: bool,
     /// The sessions that have ended or expired, oldest first.
     ended: VecDeque<Tsi>,
 }
@@ -41,7 +39,6 @@ impl Losses {
             }
             _ => return None,
         };
-        self.any = true;
         Some(warning)
     }
 }

@@ -1,14 +1,10 @@
 //! `mcast`: reliable multicast from the command line. Provided code.
 
 mod links;
-mod losses;
 mod program;
 
 use simnet::lab::block_on;
 use std::process::ExitCode;
-
-/// The lab's directory, which identifies the lab in traces.
-const LAB: &str = "08-mcast";
 
 /// The commands that only this lab has.
 #[derive(clap::Subcommand)]

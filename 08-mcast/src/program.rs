@@ -1,55 +1,36 @@
 //! `mcast publish` and `mcast subscribe`, which run one node on a real network. They interoperate with
 //! libzmq. Provided code.
 
-use super::losses::Losses;
 use anyhow::Context;
 use mcast::endpoint::Endpoint;
-use mcast::node::Work;
-use mcast::packet::{Data, Packet, Tsi};
-use mcast::receive_window::Patience;
-use mcast::receiver::Receiver;
-use mcast::socket::{self, Role, Transmitted};
-use mcast::source::{Pace, Source};
+use mcast::group::{Group, GroupError, Options};
+use mcast::packet::Data;
+use mcast::socket::{Role, Transmitted};
 use mcast::stream::Parts;
-use mcast::{Node, Output};
-use simnet::lab::{duration_flag, fresh_seed, waiting};
+use simnet::Tally;
+use simnet::lab::{duration_flag, waiting};
 use simnet::local::child::Signals;
-use simnet::local::gateway::Gateway;
-use simnet::local::node::{Notification, unix_us};
-use simnet::local::standalone::{Standalone, run_standalone};
 use simnet::report::{UNDECIDED, print_line, wall_clock};
-use simnet::text::warn;
-use simnet::{Cluster, NodeId, Tally};
+use simnet::text::{plural, warn};
 use std::cell::Cell;
 use std::io::{self, BufRead, IsTerminal, Read, Write};
-use std::net::{SocketAddrV4, UdpSocket};
 use std::path::PathBuf;
-use std::pin::{Pin, pin};
 use std::process::ExitCode;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
-/// The packet size, in bytes, that ZeroMQ assumes when it computes the size of a window.
-const TPDU: u64 = 1_500;
-/// The size of the source's queue of unsent messages, in bytes. While the queue is full, the program stops
-/// reading its input (backpressure).
-const MAX_QUEUED_BYTES: u64 = 1 << 20;
-/// The maximum number of messages in that queue, because the work per packet grows with it.
-const MAX_QUEUED: u64 = 10_000;
 /// The maximum size of a line or a numbered message, in bytes.
 const MAX_MESSAGE_BYTES: usize = 64 << 20;
 /// The exit status after a signal has interrupted a publisher.
 const INTERRUPTED: u8 = 130;
-/// The number of source path messages (SPMs) with which a publisher announces itself before it sends its
-/// first data.
-const ANNOUNCEMENTS: u32 = 16;
 /// The maximum number of generated messages that are passed to the source at once.
-const BATCH: usize = 256;
+const MAX_BATCH_MESSAGES: usize = 256;
+/// The maximum size of such a batch in bytes, unless it has only one message.
+const MAX_BATCH_BYTES: usize = 256 << 10;
 /// The number of batches that may wait between the thread that produces them and the source.
 const MAX_WAITING_BATCHES: usize = 4;
-/// The placeholder node id that stands for all other members of the multicast group on the real network.
-const NETWORK: NodeId = NodeId(1);
+/// The minimum time between two warnings about packets that could not be sent.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The flags that `publish` and `subscribe` share.
 #[derive(clap::Args)]
@@ -69,42 +50,12 @@ struct Common {
 }
 
 impl Common {
-    /// Returns the rate in bytes per second.
-    fn bytes_per_second(&self) -> u64 {
-        self.rate * 1_000 / 8
-    }
-
-    /// Returns the window size: the number of packets that the rate allows within the recovery interval.
-    fn window(&self) -> u32 {
-        let recoverable_bytes = self.bytes_per_second() * self.recovery / 1_000;
-        let packets = recoverable_bytes / TPDU;
-        u32::try_from(packets.clamp(1, 1 << 20)).expect("the value was clamped")
-    }
-
-    /// Runs the node until the future `stop` completes, and returns the counts of the packets that it has sent.
-    async fn run(
-        &self,
-        node: Node,
-        gateway: Gateway<Packet>,
-        notify: &mut dyn FnMut(Notification<'_, Output>),
-        stop: Pin<&mut dyn Future<Output = ()>>,
-    ) -> anyhow::Result<Tally> {
-        let name = if let Node::Source { .. } = node { "source" } else { "receiver" };
-        let mut cluster = Cluster::new();
-        cluster.node(name, move || node.clone());
-        cluster.outsider("network");
-        let lab = super::LAB.to_string();
-        let described = format!("a {name} of {}", self.endpoint);
-        let standalone = Standalone {
-            lab,
-            described,
-            // NAK suppression works only if each receiver chooses different back-offs.
-            seed: fresh_seed(),
-            epoch_us: unix_us(),
-            traces: self.trace.clone(),
-            ..Standalone::default()
-        };
-        Ok(run_standalone(&cluster, standalone, gateway, notify, stop).await?.tally)
+    fn open(&self, role: Role) -> anyhow::Result<Group> {
+        let mut options = Options::default();
+        options.bytes_per_second = self.rate * 1_000 / 8;
+        options.recovery = Duration::from_millis(self.recovery);
+        options.traces.clone_from(&self.trace);
+        Group::open_with(role, &self.endpoint.to_string(), &options)
     }
 }
 
@@ -156,65 +107,32 @@ impl Publish {
 
         let endpoint = &self.common.endpoint;
         let interface = self.common.endpoint.address()?;
-        let pace = Pace {
-            rate: self.common.bytes_per_second(),
-            // A burst is the data of 10 ms, but at least 2 packets.
-            burst: (self.common.bytes_per_second() / 100).max(2 * TPDU),
-            window: self.common.window(),
-        };
-        let tsi = session();
-        let source = Box::new(Source::new(tsi, interface, vec![NETWORK], pace).announced(ANNOUNCEMENTS));
-
         let mut signals = Signals::listen()?;
-        let nak_address = SocketAddrV4::new(interface, endpoint.group.port());
-        let is_shared = is_in_use(nak_address);
-        let (counter, transmitted) = watch::channel(Transmitted::default());
-        let opened = socket::open_counting(Role::Source, interface, endpoint.group, NETWORK, counter);
-        let (gateway, program, _) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
+        let mut group = self.common.open(Role::Source)?;
+        let tsi = group.session().expect("a source has a session");
         warn(format_args!("publishing to {endpoint} from {interface}, session {tsi}"));
         if self.messages.is_none() && io::stdin().is_terminal() {
             warn(
                 "type one message per line, and end with Ctrl-D; --messages 100 sends numbered ones instead",
             );
         }
-        if is_shared {
-            warn(format_args!(
-                "another program also receives at {nak_address}; if it is a publisher, each NAK reaches only \
-                 one of the two and repairs can fail, so give each publisher its own port"
-            ));
-        }
-
-        let (sent, sent_rx) = watch::channel(0_u64);
-        let mut notify = |notification: Notification<'_, Output>| {
-            if let Notification::Output(Output::Published { messages, .. }) = notification {
-                sent.send_modify(|sent| *sent += u64::from(*messages));
-            }
-        };
 
         // The result remains `None` if a signal interrupts the feed.
-        let feed_result = Cell::new(None);
-        let queued_bytes = Cell::new(0);
-        let feed = async {
-            let result = self.feed(&program, sent_rx, transmitted.clone(), &queued_bytes).await;
-            feed_result.set(Some(result));
-            tokio::time::sleep(Duration::from_millis(self.linger)).await;
-            // Give the node time to send the source path messages (SPMs) that announce the end of the
-            // session.
-            let _ = program.send(Packet::End).await;
-            tokio::time::sleep(Duration::from_millis(10)).await;
+        let mut feed_result = None;
+        let publish = async {
+            feed_result = Some(self.feed(&mut group).await);
+            // `stop` returns the same failures.
+            let _ = group.finish(Duration::from_millis(self.linger)).await;
         };
-        let stop = async {
-            tokio::select! {
-                () = feed => {}
-                () = signals.arrive() => {}
-            }
-        };
-        let node = Node::Source { source, work: Work::default(), sent: 0 };
-        let tally = self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
-        report_repairs(&tally, "RDATA");
+        tokio::select! {
+            () = publish => {}
+            () = signals.arrive() => {}
+        }
+        let summary = group.stop().await?;
+        report_repairs(&summary.tally, "RDATA");
 
-        let Some(result) = feed_result.take() else {
-            if self.messages.is_none() && transmitted.borrow().stream_bytes >= queued_bytes.get() {
+        let Some(result) = feed_result else {
+            if self.messages.is_none() && summary.unsent_bytes == 0 {
                 warn("interrupted while waiting for input");
             } else {
                 warn("interrupted before all messages were sent");
@@ -222,9 +140,9 @@ impl Publish {
             return Ok(ExitCode::from(INTERRUPTED));
         };
         result?;
-        let Transmitted { failures, last_error, .. } = transmitted.borrow().clone();
+        let Transmitted { failures, last_error, .. } = summary.transmitted;
         let Some(error) = last_error else { return Ok(ExitCode::SUCCESS) };
-        let packets = simnet::text::plural(failures, "packet");
+        let packets = plural(failures, "packet");
         warn(format_args!(
             "{packets} could not be sent ({error}); only receivers that requested a repair have them"
         ));
@@ -232,14 +150,7 @@ impl Publish {
     }
 
     /// Passes messages to the source, with backpressure, and returns when their last byte has been sent.
-    /// `begun` counts the messages whose first byte has been sent, and `queued_bytes` the bytes passed so far.
-    async fn feed(
-        &self,
-        program: &mpsc::Sender<Packet>,
-        mut begun: watch::Receiver<u64>,
-        mut transmitted: watch::Receiver<Transmitted>,
-        queued_bytes: &Cell<u64>,
-    ) -> anyhow::Result<()> {
+    async fn feed(&self, group: &mut Group) -> anyhow::Result<()> {
         let (batches_tx, mut batches) = mpsc::channel::<Vec<Parts>>(MAX_WAITING_BATCHES);
         let topic: Option<Data> = self.topic.clone().map(|topic| topic.into_bytes().into());
         let messages = self.messages;
@@ -249,20 +160,30 @@ impl Publish {
             .name("messages".to_string())
             .spawn(move || produce_batches(topic, messages, length, &batches_tx))?;
 
-        let mut queued = 0;
-        while let Some(batch) = batches.recv().await {
-            queued += batch.len() as u64;
-            queued_bytes.set(queued_bytes.get() + batch.iter().flatten().map(frame_bytes).sum::<u64>());
-            program.send(Packet::Publish(batch)).await.context("the source has ended")?;
-            begun.wait_for(|begun| queued - begun < MAX_QUEUED).await?;
-            transmitted.wait_for(|sent| queued_bytes.get() < sent.stream_bytes + MAX_QUEUED_BYTES).await?;
+        let mut queued_messages = 0;
+        let mut warnings = LossWarnings::default();
+        let mut is_flushed = true;
+        loop {
+            tokio::select! {
+                batch = batches.recv() => {
+                    let Some(batch) = batch else { break };
+                    queued_messages += batch.len();
+                    is_flushed = false;
+                    warnings.check(group.send_batch(batch).await)?;
+                }
+                // This reports a failure without waiting for the next line of input.
+                result = group.flush(), if !is_flushed => {
+                    is_flushed = true;
+                    warnings.check(result)?;
+                }
+            }
         }
-        transmitted.wait_for(|sent| sent.stream_bytes >= queued_bytes.get()).await?;
+        warnings.check(group.flush().await)?;
 
         let read =
             reader.join().map_err(|_| anyhow::anyhow!("the thread that reads the messages has panicked"))?;
         read.with_context(|| {
-            format!("cannot read line {} of the input; the earlier lines were sent", queued + 1)
+            format!("cannot read line {} of the input; the earlier lines were sent", queued_messages + 1)
         })
     }
 }
@@ -270,15 +191,26 @@ impl Publish {
 /// Prints how many packets of the type `name`, which only a loss causes, the node has sent, if any.
 fn report_repairs(tally: &Tally, name: &str) {
     if let Some(count) = tally.by_name().get(name) {
-        let packets = simnet::text::plural(count.count, &format!("{name} packet"));
+        let packets = plural(count.count, &format!("{name} packet"));
         warn(format_args!("repairs: sent {packets}"));
     }
 }
 
-/// Returns whether a UDP socket already receives at `address`. The node's own sockets do not reveal that,
-/// because they allow their port to be shared.
-fn is_in_use(address: SocketAddrV4) -> bool {
-    matches!(UdpSocket::bind(address), Err(error) if error.kind() == io::ErrorKind::AddrInUse)
+/// Turns a source's losses into warnings, because repairs can still deliver the packets after a short outage.
+#[derive(Default)]
+struct LossWarnings {
+    next_warning_at: Duration,
+}
+
+impl LossWarnings {
+    fn check(&mut self, result: Result<(), GroupError>) -> Result<(), GroupError> {
+        let Err(GroupError::Lost(warning)) = result else { return result };
+        if wall_clock() >= self.next_warning_at {
+            self.next_warning_at = wall_clock() + WARNING_INTERVAL;
+            warn(format_args!("warning: {warning}"));
+        }
+        Ok(())
+    }
 }
 
 /// Sends batches of messages to `batches`, until the input ends or the channel closes. The input is `count`
@@ -294,7 +226,7 @@ fn produce_batches(
         None => Box::new(std::iter::from_fn(|| read_line().transpose())),
     };
     let batch_size = match count {
-        Some(_) => (MAX_QUEUED_BYTES as usize / MAX_WAITING_BATCHES / length.max(1)).clamp(1, BATCH),
+        Some(_) => (MAX_BATCH_BYTES / length.max(1)).clamp(1, MAX_BATCH_MESSAGES),
         None => 1,
     };
 
@@ -340,23 +272,13 @@ fn read_line() -> io::Result<Option<Vec<u8>>> {
     Ok(Some(line))
 }
 
-/// Returns the size of a part's frame in the message stream: its length field, its flags and its bytes.
-fn frame_bytes(part: &Data) -> u64 {
-    let flags_and_body = 1 + part.0.len() as u64;
-    // The length is 1 byte, or the marker 0xff followed by 8 bytes.
-    let length_field = if flags_and_body < 0xff { 1 } else { 9 };
-    length_field + flags_and_body
-}
-
 impl Subscribe {
     /// Receives until `--messages` have arrived, `--timeout` has passed, or a signal arrives.
     pub async fn run(&self) -> anyhow::Result<ExitCode> {
         let endpoint = &self.common.endpoint;
         let interface = self.common.endpoint.address()?;
-        let patience = Patience { size: self.common.window(), ..Patience::default() };
         let mut signals = Signals::listen()?;
-        let opened = socket::open(Role::Receiver, interface, endpoint.group, NETWORK);
-        let (gateway, _program, refused) = opened.with_context(|| format!("{endpoint} cannot be opened"))?;
+        let mut group = self.common.open(Role::Receiver)?;
         warn(format_args!("subscribed to {endpoint} on {interface}"));
         for topic in &self.topics {
             if topic.parse::<Endpoint>().is_ok() {
@@ -366,43 +288,6 @@ impl Subscribe {
             }
         }
 
-        let (progress_tx, progress) = watch::channel(Progress::default());
-        let first_delivery = Cell::new(None::<Duration>);
-        let has_message = Cell::new(false);
-        let mut out = std::io::BufWriter::new(std::io::stdout());
-        let timeout = self.timeout;
-        let wanted = self.messages.unwrap_or(u64::MAX);
-        let mut losses = Losses::default();
-        let mut notify = |notification: Notification<'_, Output>| match notification {
-            // The node can deliver more messages before it stops.
-            _ if progress_tx.borrow().is_done(wanted) => {}
-            Notification::Output(Output::Delivered { message, .. }) if self.matches_topic(message) => {
-                if !has_message.replace(true) {
-                    first_delivery.set(Some(wall_clock()));
-                }
-                let written = if self.count { Ok(()) } else { print(&mut out, message) };
-                progress_tx.send_modify(|progress| {
-                    progress.count += 1;
-                    progress.error = written.err().map(|error| error.to_string());
-                });
-            }
-            Notification::Output(output) => {
-                if let Some(warning) = losses.check(output) {
-                    warn(warning);
-                }
-            }
-            _ => {}
-        };
-
-        let mut watched = progress.clone();
-        let stop = async {
-            tokio::select! {
-                _ = watched.wait_for(|progress| progress.is_done(wanted)) => {}
-                () = signals.arrive() => {}
-                () = tokio::time::sleep(timeout.unwrap_or_default()), if timeout.is_some() => {}
-            }
-        };
-        let node = Node::Receiver(Receiver::new(vec![NETWORK], patience));
         let obstacle = if interface.is_loopback() {
             "the loopback interface receives nothing from other machines"
         } else {
@@ -412,33 +297,66 @@ impl Subscribe {
             "a message; next: start `mcast publish \"{endpoint}\"`, with the interface of its host. If it is \
              running, {obstacle}"
         );
-        let stop = waiting::explain_unless(&has_message, wait, stop);
-        let tally = self.common.run(node, gateway, &mut notify, pin!(stop)).await?;
-        report_repairs(&tally, "NAK");
+        let mut progress = Progress::default();
+        let has_message = Cell::new(false);
+        let receive = self.receive(&mut group, &mut progress, &has_message);
+        let result = tokio::select! {
+            result = waiting::explain_unless(&has_message, wait, receive) => result,
+            () = signals.arrive() => Ok(()),
+            () = tokio::time::sleep(self.timeout.unwrap_or(Duration::MAX)) => Ok(()),
+        };
+        let summary = group.stop().await?;
+        report_repairs(&summary.tally, "NAK");
 
-        let Progress { count, error } = progress.borrow().clone();
+        let count = progress.count;
         if self.count {
-            let elapsed_us = match first_delivery.get() {
+            let elapsed_us = match progress.first_delivery_at {
                 Some(start) => (wall_clock() - start).as_micros() as u64,
                 None => 0,
             };
             let rate = count.saturating_mul(1_000_000) / elapsed_us.max(1);
             print_line(format_args!("{count} messages, {rate} per second"))?;
         }
-        let refused = refused.load(Ordering::Relaxed);
-        if refused > 0 {
-            warn(format_args!(
-                "ignored: {} that could not be decoded for this group",
-                simnet::text::plural(refused, "datagram")
-            ));
+        if summary.ignored_datagrams > 0 {
+            let datagrams = plural(summary.ignored_datagrams, "datagram");
+            warn(format_args!("ignored: {datagrams} that could not be decoded for this group"));
         }
-        if let Some(error) = error
-            && !error.contains("Broken pipe")
-        {
-            anyhow::bail!("the output cannot be written: {error}");
-        }
+        result?;
         let is_short = self.messages.is_some_and(|wanted| count < wanted);
-        Ok(if is_short || losses.any { ExitCode::from(UNDECIDED) } else { ExitCode::SUCCESS })
+        Ok(if is_short || progress.has_losses { ExitCode::from(UNDECIDED) } else { ExitCode::SUCCESS })
+    }
+
+    /// Prints the matching messages, until there are enough or standard output is closed.
+    async fn receive(
+        &self,
+        group: &mut Group,
+        progress: &mut Progress,
+        has_message: &Cell<bool>,
+    ) -> anyhow::Result<()> {
+        let mut out = io::BufWriter::new(io::stdout());
+        while progress.count < self.messages.unwrap_or(u64::MAX) {
+            let message = match group.recv().await {
+                Ok(message) if self.matches_topic(&message) => message,
+                Ok(_) => continue,
+                Err(GroupError::Lost(warning)) => {
+                    progress.has_losses = true;
+                    warn(warning);
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
+
+            has_message.set(true);
+            progress.first_delivery_at.get_or_insert_with(wall_clock);
+            progress.count += 1;
+            if !self.count {
+                match print(&mut out, &message) {
+                    Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
+                    written => written.context("the output cannot be written")?,
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether a subscription matches. As in ZeroMQ, a topic must be a prefix of the first part.
@@ -453,15 +371,8 @@ impl Subscribe {
 struct Progress {
     /// The number of messages that matched a subscription.
     count: u64,
-    /// The reason why the last message could not be printed.
-    error: Option<String>,
-}
-
-impl Progress {
-    /// Returns whether the subscriber has printed `wanted` messages, or has failed to print one.
-    fn is_done(&self, wanted: u64) -> bool {
-        self.count >= wanted || self.error.is_some()
-    }
+    first_delivery_at: Option<Duration>,
+    has_losses: bool,
 }
 
 fn print(out: &mut impl Write, message: &Parts) -> std::io::Result<()> {
@@ -473,10 +384,4 @@ fn print(out: &mut impl Write, message: &Parts) -> std::io::Result<()> {
     }
     out.write_all(b"\n")?;
     out.flush()
-}
-
-/// Generates a random session identifier, because no two sources on a network may share one.
-fn session() -> Tsi {
-    let [gsi @ .., high, low] = fresh_seed().to_be_bytes();
-    Tsi { gsi, port: u16::from_be_bytes([high, low]).max(1) }
 }

@@ -134,8 +134,13 @@ async fn receive_packets(
 ) {
     let mut buffer = vec![0; MAX_DATAGRAM];
     loop {
+        let received = tokio::select! {
+            biased;
+            received = listener.recv_from(&mut buffer) => received,
+            () = node.closed() => return,
+        };
         // An error, such as ICMP "port unreachable", concerns only one datagram, so keep receiving.
-        let Ok((length, from)) = listener.recv_from(&mut buffer).await else { continue };
+        let Ok((length, from)) = received else { continue };
         let Ok(packet) = wire::decode(&buffer[..length], port) else {
             refused.fetch_add(1, Ordering::Relaxed);
             continue;

@@ -56,6 +56,6 @@ mod expiry {
         receiver.receive(NodeId(1), data(500));
         let warnings: Vec<String> =
             receiver.take_outputs().iter().filter_map(|output| losses.check(output)).collect();
-        assert!(losses.any && warnings[0].contains("is back after its session expired"), "{warnings:?}");
+        assert!(warnings[0].contains("is back after its session expired"), "{warnings:?}");
     }
 }

@@ -2,6 +2,10 @@
 
 mod commands;
 mod details;
+mod group;
 #[path = "../../src/losses.rs"]
 mod losses;
 mod program;
+
+// `losses` imports these from the root of its crate.
+use mcast::{Output, Tsi};

@@ -14,6 +14,12 @@
 //! [`peer`] combines these into a node, [`client`] generates a workload, and [`rules`] checks the invariants.
 //! [`front::dht`] runs a node on a real network, and [`front::discovery`] uses it to let lab 01's subscribers
 //! find publishers by topic.
+//!
+//! # Example
+//!
+//! This is `examples/put_get.rs`.
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/put_get.rs"), "```"))]
 
 pub mod answer;
 pub mod bucket;

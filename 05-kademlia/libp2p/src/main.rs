@@ -193,6 +193,11 @@ async fn client(member: &Multiaddr) -> Result<Node> {
 
 /// Creates a server node that listens on `listen`, or else on loopback. Also returns its address.
 async fn server(listen: Option<IpAddr>, port: u16) -> Result<(Node, Multiaddr)> {
+    // libp2p would share a port with another libp2p node, but an ordinary listener fails if the port is in use.
+    let ip = listen.unwrap_or(Ipv4Addr::LOCALHOST.into());
+    std::net::TcpListener::bind((ip, port))
+        .with_context(|| format!("cannot listen on port {port} of {ip}; next: check -p and --listen"))?;
+
     match listen {
         Some(ip) => Node::server(ip, port).await,
         None => Node::member(port).await,

@@ -61,7 +61,7 @@ impl Node {
     /// Creates a [`server`](Node::server) on 127.0.0.1.
     ///
     /// # Errors
-    /// Fails if the port is in use.
+    /// Fails like [`server`](Node::server).
     pub async fn member(port: u16) -> Result<(Self, Multiaddr)> {
         Node::server(Ipv4Addr::LOCALHOST.into(), port).await
     }
@@ -69,7 +69,8 @@ impl Node {
     /// Creates a server node that listens on `port` of `ip`, or on any free port for 0. Also returns its address.
     ///
     /// # Errors
-    /// Fails if the port is in use, or if `ip` is not an address of this machine.
+    /// Fails if `ip` is not an address of this machine, or if a program without libp2p uses the port. Two libp2p nodes
+    /// silently share a port (`SO_REUSEPORT`), so `main.rs` first checks that it is free.
     pub async fn server(ip: IpAddr, port: u16) -> Result<(Self, Multiaddr)> {
         let mut node = Node::client()?;
         // By default a node becomes a server only once it has a confirmed external address, which never

@@ -55,3 +55,15 @@ fn nodes_of_two_processes_form_one_network() {
     let missing = run(&["get", "shape", "-d", "-p", &second_port]);
     assert!(missing.starts_with("None\nlookup: 4 requests, 0 failed, "), "{missing}");
 }
+
+#[test]
+fn second_network_cannot_take_the_same_port() {
+    let (_first, port) = bootstrap(&["-p", "0"]);
+
+    let mut command = program(&["bootstrap", "-n", "2", "-p", &port]);
+    let mut second = Network(command.stderr(Stdio::piped()).spawn().unwrap());
+
+    let mut line = String::new();
+    BufReader::new(second.0.stderr.take().unwrap()).read_line(&mut line).unwrap();
+    assert!(line.contains(&format!("cannot listen on port {port}")), "{line}");
+}

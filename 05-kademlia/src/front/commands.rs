@@ -329,10 +329,18 @@ async fn run(command: Command) -> anyhow::Result<ExitCode> {
     }
 }
 
+/// Turns a lookup that no node has answered into an empty result, for which the commands have their own exit status.
+fn or_empty<T: Default>(result: anyhow::Result<T>) -> anyhow::Result<T> {
+    match result {
+        Err(error) if error.is::<std::io::Error>() => Ok(T::default()),
+        result => result,
+    }
+}
+
 /// Stores `value` under `key`, and prints the number of copies.
 async fn run_set(key: &str, value: Value, network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
     let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
-    let copies = dht.put(Id::of(key), value).await?;
+    let copies = or_empty(dht.put(Id::of(key), value).await)?;
     dht.stop().await?;
 
     if copies == 0 {
@@ -349,11 +357,11 @@ async fn run_set(key: &str, value: Value, network_args: &NetworkArgs) -> anyhow:
 async fn run_get(key: &str, network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
     let Some(mut dht) = network_args.join().await? else { return Ok(ExitCode::from(UNDECIDED)) };
     let start = tokio::time::Instant::now();
-    let (value, steps) = dht.get(Id::of(key)).await?;
+    let (value, steps) = or_empty(dht.get(Id::of(key)).await)?;
     let millis = start.elapsed().as_millis();
     dht.stop().await?;
 
-    if network_args.debug {
+    if network_args.debug && !steps.is_empty() {
         let failed = steps.iter().filter(|step| step.failed).count();
         warn(format_args!("lookup: {} requests, {failed} failed, {millis} ms", steps.len()));
     }

@@ -1,16 +1,6 @@
 //! [`Dht`], an async API for running a node on a real UDP socket. Provided code.
 //!
-//! ```no_run
-//! # async fn example() -> anyhow::Result<()> {
-//! use kademlia::front::dht::Dht;
-//! use kademlia::{Id, Value};
-//!
-//! let mut dht = Dht::start(Dht::listening("127.0.0.1:8469".parse()?).joining(["127.0.0.1:8468".parse()?])).await?;
-//! dht.put(Id::of("greeting"), Value::from("hello")).await?;
-//! assert_eq!(dht.get(Id::of("greeting")).await?.0, Some(Value::from("hello")));
-//! dht.stop().await
-//! # }
-//! ```
+//! The [crate's front page](crate#example) has a complete program.
 
 use crate::contact::{Address, Contact};
 use crate::disk::Machine;
@@ -25,7 +15,7 @@ use simnet::lab::fresh_seed;
 use simnet::local::node::Notification;
 use simnet::local::standalone::{Standalone, run_standalone};
 use simnet::{Cluster, NodeId};
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -33,13 +23,19 @@ use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// The name of this lab's directory, which identifies the lab in recorded traces.
 pub const LAB: &str = "05-kademlia";
 
 /// The time limit for a lookup, or for loading the data directory. It allows for several dead nodes in a row.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How many request timeouts `put` and `get` wait for the join. This allows for at least three attempts.
+const JOIN_REQUEST_TIMEOUTS: u32 = 15;
+
+/// How long a restarted first node waits for its former contacts, which may all be gone.
+const REJOIN_WAIT: Duration = Duration::from_secs(2);
 
 /// The number of joins that a receiver of [`Dht::joins`] may leave unread.
 const MAX_UNREAD_JOINS: usize = 256;
@@ -100,10 +96,10 @@ impl Plan {
 }
 
 /// The fields of a [`Message::Done`]: the value found, the number of copies stored, and the nodes queried.
-struct Done {
-    value: Option<Value>,
-    copies: u32,
-    steps: Vec<Step>,
+pub(super) struct Done {
+    pub value: Option<Value>,
+    pub copies: u32,
+    pub steps: Vec<Step>,
 }
 
 /// A handle to a running node. Dropping it stops the node.
@@ -116,7 +112,11 @@ pub struct Dht {
     joins: broadcast::Sender<Contact>,
     traffic: Arc<Traffic>,
     keeps_data: bool,
-    count: u64,
+    /// The bootstrap nodes, without this node itself. A first node has none.
+    seeds: Vec<SocketAddr>,
+    join_timeout: Duration,
+    started_at: Instant,
+    requests_sent: u64,
     /// Dropping this sender stops the node.
     stop: Option<oneshot::Sender<()>>,
     /// The node's task, or `None` once it has been awaited, because a `JoinHandle` yields its result only
@@ -141,7 +141,7 @@ impl Dht {
         }
     }
 
-    /// Starts a node.
+    /// Starts a node, which joins the network in the background.
     ///
     /// # Errors
     /// Fails if the address is in use, or the data directory cannot be used.
@@ -189,10 +189,26 @@ impl Dht {
             ended.map(drop).map_err(|error| error.to_string())
         });
 
+        let seeds = plan.seeds.into_iter().filter(|seed| !is_own_address(*seed, address)).collect();
+        let join_timeout =
+            plan.settings.patience.saturating_mul(JOIN_REQUEST_TIMEOUTS).min(OPERATION_TIMEOUT);
         let stop = Some(stop);
         let node = Some(node);
-        let mut dht =
-            Dht { address, requests, answers, joined, joins, traffic, keeps_data, count: 0, stop, node };
+        let mut dht = Dht {
+            address,
+            requests,
+            answers,
+            joined,
+            joins,
+            traffic,
+            keeps_data,
+            seeds,
+            join_timeout,
+            started_at: Instant::now(),
+            requests_sent: 0,
+            stop,
+            node,
+        };
         // The reply to `Save` shows that the node has loaded its data directory and is ready.
         if keeps_data {
             let is_ready = dht.save().await;
@@ -235,22 +251,65 @@ impl Dht {
     /// Publishes a value, and returns the number of nodes that stored it. This node republishes the value
     /// before it expires, for as long as the node runs.
     ///
+    /// It first waits until the node has joined, for at most 15 s with the default settings.
+    ///
     /// # Errors
-    /// Fails if the value is too large for the Python package's protocol, the lookup times out, or the node
-    /// has stopped.
+    /// Fails if bootstrap nodes were given but no node answers. The value may then still be published later. Also fails if
+    /// the value is too large for the Python package's protocol, the lookup times out, or the node has stopped.
     pub async fn put(&mut self, key: Id, value: Value) -> anyhow::Result<u32> {
-        gateway::fits(key, &value).map_err(anyhow::Error::msg)?;
-        let Done { copies, .. } = self.ask(|rpc| Message::Put { rpc, key, value }).await?;
-        Ok(copies)
+        self.wait_for_network().await?;
+        let done = self.put_now(key, value).await?;
+        self.require_answer(&done)?;
+        Ok(done.copies)
     }
 
     /// Looks up `key`, and returns its value, if any, and the nodes that were queried.
     ///
+    /// A value that this node stores is returned at once. Otherwise it waits for the join, like [`put`](Self::put).
+    ///
     /// # Errors
-    /// Fails if the lookup times out, or the node has stopped.
+    /// Fails if bootstrap nodes were given but no node answers, if the lookup times out, or if the node has stopped.
     pub async fn get(&mut self, key: Id) -> anyhow::Result<(Option<Value>, Vec<Step>)> {
-        let Done { value, steps, .. } = self.ask(|rpc| Message::Get { rpc, key }).await?;
-        Ok((value, steps))
+        let had_joined = self.joined.borrow().is_some();
+        let mut done = self.get_now(key).await?;
+        if done.value.is_none() && !had_joined {
+            self.wait_for_network().await?;
+            done = self.get_now(key).await?;
+        }
+        self.require_answer(&done)?;
+        Ok((done.value, done.steps))
+    }
+
+    /// Like [`put`](Self::put), but uses the current contacts, and succeeds even if none of them answers.
+    pub(super) async fn put_now(&mut self, key: Id, value: Value) -> anyhow::Result<Done> {
+        gateway::fits(key, &value).map_err(anyhow::Error::msg)?;
+        self.ask(|rpc| Message::Put { rpc, key, value }).await
+    }
+
+    /// Like [`get`](Self::get), but uses the current contacts, and succeeds even if none of them answers.
+    pub(super) async fn get_now(&mut self, key: Id) -> anyhow::Result<Done> {
+        self.ask(|rpc| Message::Get { rpc, key }).await
+    }
+
+    async fn wait_for_network(&mut self) -> anyhow::Result<()> {
+        if self.seeds.is_empty() {
+            // A first node also works alone. If it has stopped, its next request fails.
+            let limit = REJOIN_WAIT.saturating_sub(self.started_at.elapsed());
+            let _ = timeout(limit, self.joined.wait_for(Option::is_some)).await;
+        } else if let Err(error) = self.joined(self.join_timeout).await {
+            bail!("cannot join the network through {:?}: {error:#}", self.seeds);
+        }
+        Ok(())
+    }
+
+    /// Fails with an [`io::Error`], which the commands recognize, if a node with bootstrap nodes got no answer.
+    fn require_answer(&self, done: &Done) -> anyhow::Result<()> {
+        let is_answered = done.value.is_some() || done.steps.iter().any(|step| !step.failed);
+        if !is_answered && !self.seeds.is_empty() {
+            let problem = format!("no node answered the lookup; next: check the nodes at {:?}", self.seeds);
+            bail!(io::Error::new(ErrorKind::TimedOut, problem));
+        }
+        Ok(())
     }
 
     /// Saves the node's closest contacts and stops it. Its values are already on disk.
@@ -284,8 +343,8 @@ impl Dht {
 
     /// Sends a request to the local node and waits for the reply. Returns `None` if the node has stopped.
     async fn answer(&mut self, request: impl FnOnce(Id) -> Message) -> Option<Done> {
-        self.count += 1;
-        let number = Id::of(self.count.to_be_bytes());
+        self.requests_sent += 1;
+        let number = Id::of(self.requests_sent.to_be_bytes());
         self.requests.send(request(number)).await.ok()?;
         loop {
             match self.answers.recv().await? {
@@ -312,6 +371,11 @@ impl Dht {
             Err(error) => error.context("the node has stopped"),
         }
     }
+}
+
+/// Returns whether `seed` certainly leads to the socket that is bound to `own`.
+fn is_own_address(seed: SocketAddr, own: SocketAddr) -> bool {
+    seed == own || (seed.port() == own.port() && seed.ip().is_loopback() && own.ip().is_unspecified())
 }
 
 /// Opens a UDP socket on `address`.

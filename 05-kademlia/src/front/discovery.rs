@@ -10,6 +10,7 @@ use crate::front::dht::Dht;
 use crate::id::Id;
 use crate::value::Value;
 use anyhow::{Context, bail};
+use futures_util::future::select_all;
 use simnet::Random;
 use simnet::lab::waiting;
 use simnet::local::address::{is_local, listen_address, remote_advice, report_bound, warn_if_unreachable};
@@ -19,14 +20,14 @@ use simnet::text::warn;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout};
-use zeromq::{Socket, SocketRecv, SocketSend, SubSocket, XPubSocket, ZmqMessage};
+use zeromq::{Socket, SocketRecv, SocketSend, SubSocket, XPubSocket, ZmqMessage, ZmqResult};
 use zmq::attach;
 use zmq::middleware::incoming::Incoming;
 use zmq::middleware::message::{Endpoint, Provider, Publication, from_bytes, to_bytes};
 use zmq::middleware::outgoing::Outgoing;
 use zmq::middleware::topic::Topic;
 use zmq::middleware::turn::{Effect, Output, Turn};
-use zmq::relay::{Inbound, outbound};
+use zmq::relay::{Inbound, Outbound, outbound};
 
 /// How often a publisher stores its address in the DHT, where subscribers look it up.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
@@ -127,7 +128,7 @@ impl Publisher {
             if may_warn && warn_if_unreachable(&self.endpoint, sample_nodes(dht).await?, "-a") {
                 may_warn = false;
             }
-            let copies = dht.put(Id::of(self.topic.name()), Value::Text(text.clone())).await?;
+            let copies = dht.put_now(Id::of(self.topic.name()), Value::Text(text.clone())).await?.copies;
             if copies == 0 {
                 warn(format_args!(
                     "no node stored this publisher's address, so subscribers cannot find it; retrying"
@@ -140,7 +141,7 @@ impl Publisher {
 
 /// Returns the addresses of some nodes of the network: those that the lookup of an unused key queries.
 async fn sample_nodes(dht: &mut Dht) -> anyhow::Result<Vec<Address>> {
-    let (_, steps) = dht.get(Id::CLIENT).await?;
+    let steps = dht.get_now(Id::CLIENT).await?.steps;
     Ok(steps.iter().map(|step| step.node).collect())
 }
 
@@ -159,43 +160,41 @@ pub async fn subscribe(
     within: Duration,
     mut report: impl FnMut(&Output),
 ) -> anyhow::Result<(u64, u64)> {
-    let mut socket = SubSocket::new();
     let mut streams = BTreeMap::new();
     for topic in BTreeSet::from_iter(topics.iter().copied()) {
-        socket.subscribe(topic.name()).await?;
-        let provider = find(dht, topic, within, &mut socket).await?;
-        streams.insert(topic, Stream::new(provider));
+        streams.insert(topic, find(dht, topic, within).await?);
     }
 
     let mut random = Random::new(0, Purpose::Node(0));
-    let mut replaced_counts = Vec::new();
+    let mut closed_counts = Vec::new();
     let mut last_message = Instant::now();
-    loop {
-        let open = streams.iter_mut().filter(|(_, stream)| !stream.incoming.is_over());
-        let Some((topic, stream)) = open.min_by_key(|(_, stream)| stream.recheck_at) else { break };
+    while let Some((recheck_at, topic)) =
+        streams.iter().map(|(topic, stream)| (stream.recheck_at, *topic)).min()
+    {
         // `timeout_at` would never expire while another topic's samples keep arriving.
         let message = tokio::select! {
             biased;
-            () = sleep_until(stream.recheck_at) => None,
-            message = socket.recv() => Some(message),
+            () = sleep_until(recheck_at) => None,
+            message = receive_any(&mut streams) => Some(message),
         };
 
         let Some(message) = message else {
+            let stream = streams.get_mut(&topic).expect("the topic is a key of the map");
             anyhow::ensure!(
                 last_message.elapsed() < within,
                 "received nothing for {within:?} while waiting for {}",
                 stream.incoming.waits_for()
             );
-            if let Some(provider) = look_up(dht, *topic).await?
+            if let Some(provider) = look_up(dht, topic).await?
                 && provider.endpoint != stream.provider.endpoint
-                && connect(&mut socket, &provider.endpoint).await
+                && let Some(new_stream) = Stream::connect(topic, &provider).await
             {
                 warn(format_args!(
                     "the publisher of {topic} has been replaced by {} at {}; its last samples may be missing",
                     provider.publisher, provider.endpoint
                 ));
-                let old_stream = std::mem::replace(stream, Stream::new(provider));
-                replaced_counts.push(old_stream.incoming.counts());
+                let old_stream = std::mem::replace(stream, new_stream);
+                closed_counts.push(old_stream.close().await);
             }
             stream.recheck_at = Instant::now() + RECHECK_INTERVAL;
             continue;
@@ -225,12 +224,16 @@ pub async fn subscribe(
                 report(&output);
             }
         }
+        if stream.incoming.is_over()
+            && let Some(finished) = streams.remove(&publication.topic)
+        {
+            closed_counts.push(finished.close().await);
+        }
     }
 
     let mut total_received: u64 = 0;
     let mut total_missed: u64 = 0;
-    let current_counts = streams.values().map(|stream| stream.incoming.counts());
-    for (received, missed) in current_counts.chain(replaced_counts) {
+    for (received, missed) in closed_counts {
         total_received += received;
         total_missed = total_missed.saturating_add(missed);
     }
@@ -240,27 +243,48 @@ pub async fn subscribe(
 /// A subscriber's state for the current publisher of one topic.
 struct Stream {
     provider: Provider,
+    /// Each publisher has its own socket, because a SUB keeps dialing all of its peers until it is dropped.
+    socket: SubSocket,
+    relay: Outbound,
     incoming: Incoming,
     /// When to look up the topic again, unless a message arrives first.
     recheck_at: Instant,
 }
 
 impl Stream {
-    fn new(provider: Provider) -> Self {
+    /// Subscribes to `topic` at `provider`. Returns `None` if that publisher is unreachable.
+    async fn connect(topic: Topic, provider: &Provider) -> Option<Self> {
+        let mut socket = SubSocket::new();
+        socket.subscribe(topic.name()).await.ok()?;
+        let address = format!("tcp://{}", provider.endpoint);
+        let relay = outbound::connect(&mut socket, &address, SOCKET_TIMEOUT).await.ok()?;
+
         let mut incoming = Incoming::default();
         incoming.expect(vec![provider.clone()]);
-        Stream { provider, incoming, recheck_at: Instant::now() + RECHECK_INTERVAL }
+        let recheck_at = Instant::now() + RECHECK_INTERVAL;
+        Some(Stream { provider: provider.clone(), socket, relay, incoming, recheck_at })
     }
+
+    /// Disconnects, and returns the numbers of received and of missed samples.
+    async fn close(self) -> (u64, u64) {
+        drop(self.socket);
+        // A subscriber has nothing to flush, so the relay can end in the background.
+        let _ = self.relay.finish(Duration::ZERO).await;
+        self.incoming.counts()
+    }
+}
+
+/// Receives the next message of any stream. The one that has waited longest goes first, so that none is starved.
+async fn receive_any(streams: &mut BTreeMap<Topic, Stream>) -> ZmqResult<ZmqMessage> {
+    let mut streams: Vec<&mut Stream> = streams.values_mut().collect();
+    streams.sort_by_key(|stream| stream.recheck_at);
+    let (message, ..) = select_all(streams.into_iter().map(|stream| stream.socket.recv())).await;
+    message
 }
 
 /// Looks up the publisher of `topic` and connects to it. Retries for the duration `within`, because the
 /// stored address may be missing or belong to a publisher that has exited.
-async fn find(
-    dht: &mut Dht,
-    topic: Topic,
-    within: Duration,
-    socket: &mut SubSocket,
-) -> anyhow::Result<Provider> {
+async fn find(dht: &mut Dht, topic: Topic, within: Duration) -> anyhow::Result<Stream> {
     let mut last_endpoint = None;
     let attempts = async {
         let wait = format!("a publisher of {topic}; next: start `kademlia publish {topic}`");
@@ -270,8 +294,8 @@ async fn find(
         let connecting = async {
             loop {
                 last_endpoint = Some(provider.endpoint.clone());
-                if connect(socket, &provider.endpoint).await {
-                    return anyhow::Ok(provider);
+                if let Some(stream) = Stream::connect(topic, &provider).await {
+                    return anyhow::Ok(stream);
                 }
                 sleep(RETRY_DELAY).await;
                 provider = await_entry(dht, topic).await?;
@@ -316,17 +340,12 @@ async fn await_entry(dht: &mut Dht, topic: Topic) -> anyhow::Result<Provider> {
 
 /// Returns the publisher that is stored under the name of `topic`, or `None` if there is no valid entry.
 async fn look_up(dht: &mut Dht, topic: Topic) -> anyhow::Result<Option<Provider>> {
-    let (value, _) = dht.get(Id::of(topic.name())).await?;
+    let value = dht.get_now(Id::of(topic.name())).await?.value;
     let Some(Value::Text(text)) = value else { return Ok(None) };
     let Ok(provider) = from_bytes::<Provider>("a publisher's address", text.as_bytes()) else {
         return Ok(None);
     };
     Ok(Some(Provider { topics: vec![topic], ..provider }))
-}
-
-/// Connects `socket` to the publisher at `endpoint`, and returns whether that succeeded.
-async fn connect(socket: &mut SubSocket, endpoint: &Endpoint) -> bool {
-    outbound::connect(socket, &format!("tcp://{endpoint}"), SOCKET_TIMEOUT).await.is_ok()
 }
 
 /// Returns whether a message received on an XPUB socket subscribes to `topic`: the byte 1, then the topic's

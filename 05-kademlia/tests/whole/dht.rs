@@ -12,6 +12,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::net::UdpSocket;
 
 fn plan(seeds: &[SocketAddr]) -> Plan {
@@ -116,6 +117,40 @@ async fn values_in_the_legacy_storage_format_are_migrated() {
         assert_eq!(node.get(Id::of("number")).await.unwrap().0, Some(Value::Int(42)));
         node.stop().await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn put_and_get_wait_for_the_join() {
+    let first = Dht::start(plan(&[])).await.unwrap();
+
+    let mut writer = Dht::start(plan(&[first.address()])).await.unwrap();
+    assert_eq!(writer.put(Id::of("key"), Value::Int(1)).await.unwrap(), 2);
+
+    let mut reader = Dht::start(plan(&[first.address()]).as_client()).await.unwrap();
+    assert_eq!(reader.get(Id::of("key")).await.unwrap().0, Some(Value::Int(1)));
+}
+
+#[tokio::test]
+async fn only_a_first_node_works_alone() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut durable = Plan { data: Some(directory.path().into()), ..plan(&[]) };
+    let first = Dht::start(durable.clone()).await.unwrap();
+    let mut second = Dht::start(plan(&[first.address()])).await.unwrap();
+    second.put(Id::of("stored"), Value::Int(1)).await.unwrap();
+    first.stop().await.unwrap();
+    second.stop().await.unwrap();
+    durable.settings.patience = Duration::from_millis(10);
+
+    let silent = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let mut joiner = Dht::start(durable.clone().joining([silent.local_addr().unwrap()])).await.unwrap();
+    assert_eq!(joiner.get(Id::of("stored")).await.unwrap().0, Some(Value::Int(1)));
+    assert!(joiner.get(Id::of("new")).await.unwrap_err().to_string().contains("cannot join"));
+    assert!(joiner.put(Id::of("new"), Value::Int(2)).await.is_err());
+    joiner.stop().await.unwrap();
+
+    let mut alone = Dht::start(durable).await.unwrap();
+    assert_eq!(alone.get(Id::of("new")).await.unwrap().0, None);
+    assert_eq!(alone.put(Id::of("new"), Value::Int(2)).await.unwrap(), 1);
 }
 
 /// Runs `kademlia` with the arguments `line`, and returns its exit code and its output.

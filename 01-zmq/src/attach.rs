@@ -1,7 +1,6 @@
 //! Socket helpers that several patterns share: reconnecting, monitoring, and converting messages to frames.
 //! Provided code.
 
-use crate::endpoint::EndpointError;
 use crate::envelope::Frames;
 use crate::relay::{Outbound, outbound};
 use futures_util::Stream;
@@ -9,20 +8,19 @@ use std::time::Duration;
 use tokio::time::sleep;
 use zeromq::{Socket, SocketEvent, ZmqMessage};
 
-/// The timeout of one connection attempt. The peer may be a process that is exiting and will never respond.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The pause after a connection attempt that failed immediately.
+/// The pause after a failed connection attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Connects `socket` to `endpoint`, retrying until a peer accepts. There is no timeout. Cancel safe.
+///
+/// Give each connection a new identity, which is the default. If a client reconnects at once with the same one, a `zeromq`
+/// server can take the end of the old connection for that of the new one, and then loses its replies.
 pub async fn connect_again(socket: &mut impl Socket, endpoint: &str) -> Outbound {
     loop {
-        match outbound::connect(socket, endpoint, ATTEMPT_TIMEOUT).await {
-            Ok(outbound) => return outbound,
-            // This attempt has already waited for its timeout, so the next one needs no pause.
-            Err(EndpointError::Unreachable(..)) => {}
-            Err(_) => sleep(RETRY_DELAY).await,
+        if let Some(outbound) = outbound::try_connect(socket, endpoint).await {
+            return outbound;
         }
+        sleep(RETRY_DELAY).await;
     }
 }
 

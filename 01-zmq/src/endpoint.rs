@@ -99,7 +99,8 @@ fn replace_wildcards(endpoint: String) -> String {
 /// Binds `socket`, and returns the actual endpoint (port 0 is replaced by the port that was picked).
 ///
 /// The socket is exposed directly. If untrusted peers can reach it, use an [inbound
-/// relay](crate::relay::Inbound) instead.
+/// relay](crate::relay::Inbound) instead. That also protects a REP, whose `recv` fails forever once a client
+/// has disconnected in the middle of a request.
 ///
 /// # Errors
 /// Fails if the address is invalid or in use, or if the operating system rejects it.
@@ -124,6 +125,9 @@ pub async fn bind(socket: &mut impl Socket, text: &str) -> Result<String, Endpoi
 ///
 /// The socket is exposed directly. If the peer is untrusted, use an [outbound relay](crate::relay::outbound)
 /// instead.
+///
+/// Give each connection a new identity, which is the default. If a client reconnects at once with the same one, a `zeromq`
+/// server can take the end of the old connection for that of the new one, and then loses its replies.
 ///
 /// # Errors
 /// Fails if the address is invalid, no peer responds in time, or the peer is incompatible with this socket

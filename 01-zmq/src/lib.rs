@@ -23,13 +23,21 @@
 //! | E | [`joiner`] | the slow joiner problem, and a handshake that solves it |
 //! | F | [`middleware`] | a publish-subscribe middleware with a discovery service |
 //!
-//! # Modules that you need not read
+//! # Modules for your own programs
+//!
+//! No task requires these, but a program that opens its own sockets needs all three.
 //!
 //! | module | contents |
 //! |---|---|
 //! | [`endpoint`] | parsing, binding and connecting to endpoints |
 //! | [`relay`] | checks the bytes of untrusted peers before a socket receives them |
 //! | [`linger`] | flushing queued messages before exiting |
+//!
+//! # Example
+//!
+//! This is `examples/news.rs`. `examples/request.rs` sends requests, and retries them while the server restarts.
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/news.rs"), "```"))]
 
 #[cfg(not(unix))]
 compile_error!(

@@ -6,6 +6,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use simnet::lab::waiting;
 use simnet::text::plural;
+use std::pin::pin;
 use std::time::Duration;
 use zmq::joiner::at_once;
 use zmq::joiner::publisher::Publisher;
@@ -77,8 +78,12 @@ pub async fn joiner(role: Role) -> Result<()> {
         Role::Subscriber { url, messages, timeout: Timeout { timeout } } => {
             let mut subscriber = Subscriber::join(&url, &["number".to_string()], timeout.into()).await?;
             print_line("joined");
+            let mut stdout_closed = pin!(waiting::stdout_closed());
             for _ in 0..messages {
-                print_line(&String::from_utf8_lossy(&subscriber.recv().await?.concat()));
+                tokio::select! {
+                    frames = subscriber.recv() => print_line(&String::from_utf8_lossy(&frames?.concat())),
+                    () = &mut stdout_closed => break,
+                }
             }
         }
     }

@@ -134,8 +134,12 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
         let workers = plural(source.workers, "worker");
         let wait =
             format!("{workers} in all (--workers); next: start each with `zmq pipeline worker --name NAME`");
-        match waiting::explain(wait, wait_for_workers(&mut events, source.workers as usize, remaining)).await
-        {
+        let all_connected = wait_for_workers(&mut events, source.workers as usize, remaining);
+        let waited = tokio::select! {
+            waited = waiting::explain(wait, all_connected) => waited,
+            () = worker_disconnected(&inbound) => Ok(()),
+        };
+        match waited {
             // Report the timeout that the user chose, instead of what was left of it.
             Err(SourceError::TooFew(connected, needed, _)) => {
                 bail!(SourceError::TooFew(connected, needed, timeout));
@@ -145,8 +149,8 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
         if inbound.gone() == 0 {
             break;
         }
-        // A PUSH never reads, so it would keep sending tasks to the disconnected worker. Replace the socket
-        // with a new one at the same address.
+        // A PUSH never reads, so it would keep the disconnected worker's connection, and send tasks to it. Replace
+        // the socket with a new one at the same address.
         print_line("a worker disconnected; waiting for the others to reconnect");
         let at = inbound.address.clone();
         drop(socket);
@@ -176,6 +180,13 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
     }
     print_line("all tasks sent");
     Ok(ExitCode::SUCCESS)
+}
+
+/// Completes within a second after a worker has disconnected.
+async fn worker_disconnected(inbound: &Inbound) {
+    while inbound.gone() == 0 {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
 }
 
 /// Connects `socket` to the program `zmq pipeline ROLE`.

@@ -201,6 +201,7 @@ pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: wat
 pub(super) mod tests {
     use super::*;
     use crate::endpoint::connect;
+    use futures_util::StreamExt;
     use simnet::local::zmtp::handshake;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::time::sleep;
@@ -284,6 +285,22 @@ pub(super) mod tests {
         let _peer = raw_peer(&relay, "PUB", b"\0\x01x").await;
         let message = timeout(TIMEOUT, subscriber.recv()).await.expect("the message should arrive").unwrap();
         assert_eq!(message.get(0).unwrap()[..], *b"x");
+    }
+
+    #[tokio::test]
+    async fn half_a_request_never_reaches_the_socket() {
+        let (mut server, relay) = listening::<zeromq::RepSocket>(Rules::default()).await;
+        let mut events = crate::attach::watch(&mut server);
+        let mut client = raw_peer(&relay, "REQ", b"\x01\0\0\x05Hel").await;
+        events.next().await.expect("the client should be accepted");
+
+        client.shutdown().await.unwrap();
+
+        tokio::select! {
+            biased;
+            received = server.recv() => panic!("the socket received {received:?}"),
+            event = events.next() => assert!(matches!(event, Some(zeromq::SocketEvent::Disconnected(_))), "{event:?}"),
+        }
     }
 
     /// The peer resets its connection while the buffers are full in both directions.

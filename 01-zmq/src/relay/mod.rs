@@ -15,24 +15,31 @@
 //! | [`subscribed`] | filters duplicate subscriptions; no I/O |
 //! | [`wire`] | TCP and Unix socket connections |
 //!
+//! # Peers that fail
+//! The socket receives only whole messages, so a peer that stops in the middle of one looks like any other that
+//! disconnects. A relay closes the connection to a [dead host](simnet::local::dead_host) within 60 s.
+//!
 //! # Shutdown
 //! When a program exits, sent messages may still be in the relay, which waits until they are written to the
 //! peers. Meanwhile it forwards nothing more to the socket. If the crate closed a connection with unread
 //! bytes, the operating system would reset it and discard the data that the peer has not read yet.
 
+mod assembler;
 pub mod inbound;
 pub mod lengths;
 pub mod outbound;
 mod redial;
 pub mod subscribed;
+mod watched;
 pub mod wire;
 
 pub use crate::deprecated::relay::*;
 pub use inbound::Inbound;
 pub use outbound::Outbound;
 
+use assembler::Assembler;
 use lengths::{GateError, Lengths};
-use simnet::local::zmtp::{GREETING, Reader};
+use simnet::local::zmtp::Reader;
 use std::future::pending;
 use std::io::{self, Write};
 use std::panic::resume_unwind;
@@ -62,8 +69,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Validates the bytes that one peer sends to the socket.
 pub trait Guard: Send {
-    /// Appends the bytes that may be forwarded to `passed`. The greeting and the READY command are each
-    /// forwarded whole.
+    /// Appends the bytes that may be forwarded to `passed`. They must be valid ZMTP. The relay keeps them in
+    /// memory until their message is complete, so a guard must limit the size of a message.
     ///
     /// # Errors
     /// Fails if the peer violates the protocol or a limit. The relay then disconnects it.
@@ -162,60 +169,96 @@ enum Direction {
     Outbound,
 }
 
-/// Returns whether a peer has completed its handshake, given how many of its bytes the guard has passed. The
-/// READY command follows the greeting and is passed whole, so any byte beyond the greeting implies it.
-fn is_handshake_complete(passed_bytes: usize) -> bool {
-    passed_bytes > GREETING
-}
-
 /// Relays bytes between a peer and the socket until either side closes or the peer's bytes fail validation,
 /// then shuts the other side down.
 async fn relay(
     mut peer: Box<dyn Wire>,
     mut socket: Box<dyn Wire>,
     rules: &Rules,
-    closing: watch::Receiver<bool>,
+    mut closing: watch::Receiver<bool>,
     direction: Direction,
 ) {
     let mut guard = (rules.guard)();
-    let mut passed = 0;
+    let mut assembler = Assembler::default();
     let closed_by_peer = {
         let (from_peer, to_peer) = split(&mut peer);
         let (from_socket, to_socket) = split(&mut socket);
         let (sender, pongs) = mpsc::channel(MAX_PENDING_PONGS);
         tokio::select! {
-            () = forward_from_peer(from_peer, to_socket, &mut *guard, rules, closing, sender, &mut passed) => true,
+            () = forward_from_peer(from_peer, to_socket, &mut *guard, rules, closing.clone(), sender, &mut assembler) => true,
             closed_by_peer = forward_to_peer(from_socket, to_peer, rules, pongs) => closed_by_peer,
         }
     };
-    if is_handshake_complete(passed) {
+    if assembler.is_handshake_complete() {
         rules.visits.gone.fetch_add(1, Ordering::SeqCst);
     }
 
-    let goodbye = if closed_by_peer { guard.goodbye() } else { Vec::new() };
-    // Drain the remaining bytes, because closing with unread data sends a reset that could discard data in
+    // Both cases drain the remaining bytes, because closing with unread data sends a reset that could discard data in
     // flight.
-    let shutdown_other_side = async {
-        if !closed_by_peer {
+    if !closed_by_peer {
+        let close_peer = async {
             peer.shutdown().await?;
-            return copy(&mut peer, &mut sink()).await;
-        }
-        drop(peer);
-        socket.write_all(&goodbye).await?;
-        socket.shutdown().await?;
-        if direction == Direction::Inbound {
-            return copy(&mut socket, &mut sink()).await;
-        }
-        // A socket that reads sees the end of the stream and closes. One that only writes gets an error
-        // instead.
-        socket.read(&mut [0]).await.map(|_| 0)
+            copy(&mut peer, &mut sink()).await
+        };
+        let _ = timeout(CLOSE_TIMEOUT, close_peer).await;
+        return;
+    }
+
+    drop(peer);
+    let goodbye = guard.goodbye();
+    let last_bytes = [assembler.complete(), &goodbye].concat();
+    let may_have_backlog = match direction {
+        Direction::Inbound => assembler.total_bytes() > READ_BUFFER_BYTES,
+        Direction::Outbound => !assembler.complete().is_empty(),
     };
-    let limit = if goodbye.is_empty() { CLOSE_TIMEOUT } else { GOODBYE_TIMEOUT };
-    let _ = timeout(limit, shutdown_other_side).await;
+    let give_up = async {
+        // Closing now could cut a message that a busy socket has yet to read, so wait for as long as the relay runs.
+        if may_have_backlog {
+            closed(&mut closing).await;
+        }
+        sleep(if goodbye.is_empty() { CLOSE_TIMEOUT } else { GOODBYE_TIMEOUT }).await;
+    };
+    tokio::select! {
+        biased;
+        _ = close_socket(socket, &last_bytes, direction) => {}
+        () = give_up => {}
+    }
+}
+
+/// Sends `last_bytes` and the end of the stream to the socket, and waits for its reaction.
+async fn close_socket(socket: Box<dyn Wire>, last_bytes: &[u8], direction: Direction) -> io::Result<()> {
+    let (mut from_socket, mut to_socket) = split(socket);
+    let mut discarded = sink();
+    tokio::select! {
+        biased;
+        written = to_socket.write_all(last_bytes) => written?,
+        // A REP reads its next request only after it has written a reply.
+        _ = copy(&mut from_socket, &mut discarded) => return Ok(()),
+    }
+    to_socket.shutdown().await?;
+    match direction {
+        Direction::Inbound => copy(&mut from_socket, &mut discarded).await.map(drop),
+        // A socket that reads sees the end of the stream and closes. One that only writes gets an error instead.
+        Direction::Outbound => from_socket.read(&mut [0]).await.map(drop),
+    }
+}
+
+/// Writes the whole messages of `assembler`. If this is canceled, the unwritten bytes remain there.
+async fn write_complete(
+    assembler: &mut Assembler,
+    to_socket: &mut (impl AsyncWrite + Unpin),
+) -> io::Result<()> {
+    while !assembler.complete().is_empty() {
+        match to_socket.write(assembler.complete()).await? {
+            0 => return Err(io::ErrorKind::WriteZero.into()),
+            count => assembler.consume(count),
+        }
+    }
+    Ok(())
 }
 
 /// Validates the peer's bytes and forwards them to the socket, until the peer disconnects or is rejected.
-/// Adds the number of forwarded bytes to `passed`, and queues the replies to the peer's PINGs in `pongs`. Once
+/// Keeps an incomplete message in `assembler`, and queues the replies to the peer's PINGs in `pongs`. Once
 /// the relay is closing, the peer's bytes are discarded instead.
 async fn forward_from_peer(
     mut from_peer: impl AsyncRead + Unpin,
@@ -224,7 +267,7 @@ async fn forward_from_peer(
     rules: &Rules,
     mut closing: watch::Receiver<bool>,
     pongs: mpsc::Sender<Vec<u8>>,
-    passed: &mut usize,
+    assembler: &mut Assembler,
 ) {
     let mut bytes = Vec::with_capacity(READ_BUFFER_BYTES);
     let mut allowed = Vec::with_capacity(READ_BUFFER_BYTES);
@@ -233,7 +276,7 @@ async fn forward_from_peer(
         loop {
             bytes.clear();
             let reading = from_peer.read_buf(&mut bytes);
-            let read = if is_handshake_complete(*passed) {
+            let read = if assembler.is_handshake_complete() {
                 reading.await
             } else {
                 let Ok(read) = timeout_at(handshake_deadline, reading).await else { return };
@@ -243,19 +286,19 @@ async fn forward_from_peer(
                 return;
             }
 
-            // Whatever the guard has allowed is forwarded, even if it then rejects the peer.
+            // The messages that the guard has allowed are forwarded, even if it then rejects the peer.
             allowed.clear();
             let refused = guard.pass(&bytes, &mut allowed).err();
-            *passed += allowed.len();
+            let malformed = assembler.push(&allowed).err();
             if let Some(pong) = guard.pong() {
                 // If the channel is full, the queued PONGs already show that the connection is alive.
                 let _ = pongs.try_send(pong);
             }
-            if to_socket.write_all(&allowed).await.is_err() {
+            if write_complete(assembler, &mut to_socket).await.is_err() {
                 // The socket has stopped reading, but its remaining output must still reach the peer.
                 pending::<()>().await;
             }
-            if let Some(why) = refused {
+            if let Some(why) = refused.or(malformed) {
                 (rules.sent_away)(why);
                 return;
             }
@@ -266,6 +309,7 @@ async fn forward_from_peer(
         () = closed(&mut closing) => {}
         () = forwarding => return,
     }
+    let _ = timeout(CLOSE_TIMEOUT, write_complete(assembler, &mut to_socket)).await;
     // The socket closes the connection when it reads the end of the stream. If it was dropped during a
     // `recv`, this is the only trigger, because its connections and their wakers form a reference cycle.
     let _ = to_socket.shutdown().await;

@@ -3,8 +3,8 @@
 //! socket, because those reconnect by themselves. Provided code.
 
 use super::lengths::GateError;
-use super::redial::{Backend, SOCKET_CHECK_INTERVAL, redial, socket_dropped};
-use super::wire::{Listener, Wire, dial};
+use super::redial::{ATTEMPT_TIMEOUT, Backend, SOCKET_CHECK_INTERVAL, redial, socket_dropped};
+use super::wire::{Listener, Wire, dial, dial_within};
 use super::{Direction, RETRY_DELAY, Rules, closed, relay, serve};
 use crate::endpoint::{EndpointError, endpoint, retry_connect};
 use crate::linger::Lingering;
@@ -50,6 +50,9 @@ impl Outbound {
 /// that validates what the peer sends. A program that exits right after sending must
 /// [finish](Outbound::finish) the relay first.
 ///
+/// A SUB or XSUB keeps dialing an absent peer until the socket is dropped, and `zeromq` cannot disconnect from a single
+/// peer. If peers come and go, give each its own socket.
+///
 /// # Errors
 /// Fails if the address is invalid, no peer responds within `timeout`, or the peer is incompatible with this
 /// socket type.
@@ -59,19 +62,11 @@ pub async fn connect(
     timeout: Duration,
 ) -> Result<Outbound, EndpointError> {
     let peer = endpoint(text, None)?;
-    // A peer that is rejected during the handshake makes `connect` fail. Later rejections go to standard
-    // error.
-    let (sender, mut rejections) = mpsc::unbounded_channel::<GateError>();
-    let name = peer.clone();
-    let on_disconnect = move |why| {
-        // Sending fails once `connect` has returned and dropped the receiver.
-        if let Err(mpsc::error::SendError(why)) = sender.send(why) {
-            let _ = writeln!(io::stderr(), "disconnected from {name}: {why}");
-        }
-    };
-    let rules = Rules { sent_away: Arc::new(on_disconnect), stalled: None, ..Rules::default() };
-    let trying =
-        retry_connect(socket, &peer, timeout, |socket, peer| Box::pin(attempt(socket, peer, rules.clone())));
+    let (rules, mut rejections) = rules_for(&peer);
+    let trying = retry_connect(socket, &peer, timeout, |socket, peer| {
+        let rules = rules.clone();
+        Box::pin(async move { start_relay(socket, reach(peer).await?, peer, rules).await })
+    });
     tokio::select! {
         biased;
         Some(why) = rejections.recv() => Err(EndpointError::Stranger(peer.clone(), why.to_string())),
@@ -79,10 +74,34 @@ pub async fn connect(
     }
 }
 
-/// Connects to `peer`, starts a relay for that connection on a loopback port, and connects `socket` to the
-/// relay.
-async fn attempt(socket: &mut impl Socket, peer: &str, rules: Rules) -> Result<Outbound, ZmqError> {
-    let wire = reach(peer).await?;
+/// Makes one brief attempt to [`connect`]. The peer may be a process that is exiting and will never respond.
+pub(crate) async fn try_connect(socket: &mut impl Socket, text: &str) -> Option<Outbound> {
+    let peer = endpoint(text, None).ok()?;
+    let wire = dial_within(&peer, ATTEMPT_TIMEOUT).await.ok()?;
+    let (rules, _rejections) = rules_for(&peer);
+    timeout(ATTEMPT_TIMEOUT, start_relay(socket, wire, &peer, rules)).await.ok()?.ok()
+}
+
+/// Returns the rules of a relay to `peer`, and a receiver of the reasons for which it rejects that peer. Once the
+/// receiver is dropped, they go to standard error.
+fn rules_for(peer: &str) -> (Rules, mpsc::UnboundedReceiver<GateError>) {
+    let (sender, rejections) = mpsc::unbounded_channel();
+    let peer = peer.to_string();
+    let on_disconnect = move |why: GateError| {
+        if let Err(mpsc::error::SendError(why)) = sender.send(why) {
+            let _ = writeln!(io::stderr(), "disconnected from {peer}: {why}");
+        }
+    };
+    (Rules { sent_away: Arc::new(on_disconnect), stalled: None, ..Rules::default() }, rejections)
+}
+
+/// Starts a relay on a loopback port for `wire`, which leads to `peer`, and connects `socket` to the relay.
+async fn start_relay(
+    socket: &mut impl Socket,
+    wire: Box<dyn Wire>,
+    peer: &str,
+    rules: Rules,
+) -> Result<Outbound, ZmqError> {
     let (listener, inside) = Listener::bind("tcp://127.0.0.1:0").await?;
     let (running, ends) = oneshot::channel();
     let (closing, mut close_signal) = watch::channel(false);

@@ -1,7 +1,7 @@
 //! Waits for the return of a SUB's or XSUB's peer, on behalf of the socket. Provided code.
 
 use super::RETRY_DELAY;
-use super::wire::{Wire, dial};
+use super::wire::{Wire, dial_within};
 use std::future::pending;
 use std::sync::Weak;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use zeromq::MultiPeerBackend;
 /// How often to check whether a socket still exists.
 pub(super) const SOCKET_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of one attempt. TCP would otherwise back off itself while the peer's host does not respond.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state that a socket shares with the tasks that reconnect it.
 pub(super) type Backend = Weak<dyn MultiPeerBackend>;
@@ -20,7 +20,7 @@ pub(super) type Backend = Weak<dyn MultiPeerBackend>;
 /// Dials `peer` until it keeps a connection open. Every error is retried, because the address has worked before.
 pub(super) async fn redial(peer: &str) -> Box<dyn Wire> {
     loop {
-        if let Ok(Ok(wire)) = timeout(ATTEMPT_TIMEOUT, dial(peer)).await {
+        if let Ok(wire) = dial_within(peer, ATTEMPT_TIMEOUT).await {
             // A forwarded port accepts a connection even if the peer is absent, and then closes it without a greeting.
             let mut wire = BufReader::new(wire);
             let is_closed = matches!(timeout(ATTEMPT_TIMEOUT, wire.fill_buf()).await, Ok(Ok([]) | Err(_)));

@@ -1,12 +1,15 @@
 //! A common interface for TCP and Unix socket connections. Provided code.
 
+use super::watched::WatchedStream;
 use crate::endpoint::{EndpointError, endpoint, listen_ipc};
 use simnet::local::address::listen_ip;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream, lookup_host};
+use tokio::time::timeout;
 use zeromq::{Endpoint, Host};
 
 /// A byte stream over either transport.
@@ -69,8 +72,7 @@ impl Listener {
         match self {
             Listener::Tcp(listener) => {
                 let (stream, from) = listener.accept().await?;
-                let _ = stream.set_nodelay(true);
-                Ok((Box::new(stream), address_of(from)))
+                Ok((Box::new(WatchedStream::new(stream)), address_of(from)))
             }
             Listener::Ipc(listener, _) => Ok((Box::new(listener.accept().await?.0), "ipc://".to_string())),
         }
@@ -82,12 +84,22 @@ impl Listener {
 /// # Errors
 /// Fails if no program listens there.
 pub async fn dial(endpoint: &str) -> io::Result<Box<dyn Wire>> {
+    dial_within(endpoint, Duration::MAX).await
+}
+
+/// Like [`dial`], but gives up on each of the host's addresses after `limit`. Looking up its name may take longer.
+pub(super) async fn dial_within(endpoint: &str, limit: Duration) -> io::Result<Box<dyn Wire>> {
     match endpoint.parse() {
         Ok(Endpoint::Tcp(host, port)) => {
-            let stream = TcpStream::connect((host.to_string().as_str(), port)).await?;
-            // This fails on macOS if the peer has already reset the connection, which the first read reports.
-            let _ = stream.set_nodelay(true);
-            Ok(Box::new(stream))
+            let mut last_error = io::Error::new(ErrorKind::InvalidInput, "the host has no address");
+            for address in lookup_host((host.to_string(), port)).await? {
+                match timeout(limit, TcpStream::connect(address)).await {
+                    Ok(Ok(stream)) => return Ok(Box::new(WatchedStream::new(stream))),
+                    Ok(Err(error)) => last_error = error,
+                    Err(elapsed) => last_error = elapsed.into(),
+                }
+            }
+            Err(last_error)
         }
         Ok(Endpoint::Ipc(Some(path))) => Ok(Box::new(UnixStream::connect(path).await?)),
         _ => Err(no_endpoint()),

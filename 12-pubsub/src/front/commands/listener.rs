@@ -9,6 +9,7 @@ use pubsub::service::client::{
     Bytes, ClientId, Event, Filter, MAX_CLIENTS, MAX_UNSETTLED_BYTES, Request, check_message, cost, show,
 };
 use simnet::NodeId;
+use simnet::local::dead_host;
 use simnet::local::gateway::Gateway;
 use simnet::local::zmtp::{self, GREETING};
 use simnet::text::{plural, warn};
@@ -62,10 +63,11 @@ pub fn open(listener: TcpListener, clients: NodeId, zmq_history: u32) -> Gateway
             }
             let (events_tx, events) = mpsc::unbounded_channel();
             open.insert(id, events_tx);
+            let host_died = dead_host(&stream);
             let client = Client::new(id, stream, peer, requests.clone());
             let queues = queues.clone();
             tokio::spawn(async move {
-                client.run(events, zmq_history).await;
+                client.run(events, zmq_history, host_died).await;
                 queues.lock().expect(POISONED).remove(&id);
             });
         }
@@ -114,7 +116,12 @@ impl Client {
     }
 
     /// Serves the client until its connection ends.
-    async fn run(mut self, mut events: mpsc::UnboundedReceiver<Event>, zmq_history: u32) {
+    async fn run(
+        mut self,
+        mut events: mpsc::UnboundedReceiver<Event>,
+        zmq_history: u32,
+        host_died: impl Future<Output = ()>,
+    ) {
         let handshake = timeout(MAX_SILENT_HEARTBEATS * HEARTBEAT, self.handshake(zmq_history)).await;
         let kind = match handshake.context("it did not complete its handshake").flatten() {
             Ok(Some(kind)) => kind,
@@ -125,7 +132,12 @@ impl Client {
             }
         };
 
-        match self.serve(kind, &mut events).await {
+        let served = tokio::select! {
+            served = self.serve(kind, &mut events) => served,
+            // Keepalive covers only an idle connection, and a subscriber with unsent messages blocks its topic.
+            () = host_died, if kind == Kind::ZmqSubscriber => Err(anyhow::anyhow!("its host no longer answers")),
+        };
+        match served {
             Err(error) if kind == Kind::Command => self.connection.send(&Event::Refused(error.to_string())),
             // A subscriber that closes its socket with unread messages resets the connection.
             Err(error) if kind == Kind::ZmqSubscriber && error.is::<std::io::Error>() => {}

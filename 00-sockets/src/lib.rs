@@ -22,6 +22,12 @@
 //!
 //! You need not read [`rpc::setup`] and [`rpc::rules`], which configure and check the simulation, or the
 //! program's command line in `src/commands/`.
+//!
+//! # Example
+//!
+//! This is `examples/framed.rs`.
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/framed.rs"), "```"))]
 
 #[cfg(not(unix))]
 compile_error!(

@@ -105,9 +105,14 @@ pub struct Drain {
 }
 
 impl Drain {
-    pub(crate) fn start(inner: Arc<Inner>, take: Take<Event>, sink: Box<dyn Sink>, options: Options) -> Self {
+    pub(crate) fn start(
+        inner: Arc<Inner>,
+        queue: Take<Event>,
+        sink: Box<dyn Sink>,
+        options: Options,
+    ) -> Self {
         let (summary_tx, done) = channel();
-        let worker = Worker { inner: inner.clone(), take, sink, options, latencies: Vec::new() };
+        let worker = Worker { inner: inner.clone(), queue, sink, options, latencies: Vec::new() };
         let thread = std::thread::spawn(move || {
             // Ignore errors: `finish` may have timed out and dropped the receiver.
             let _ = summary_tx.send(worker.run());
@@ -117,6 +122,9 @@ impl Drain {
 
     /// Stops recording, writes the queued points, and returns a summary. It waits for the sink for at most
     /// `timeout` plus a grace period of 1 s. Points offered later are dropped and counted.
+    ///
+    /// It returns as soon as the sink is done, so choose a generous timeout, such as 60 s. An
+    /// [`InfluxSink`](crate::influx::sink::InfluxSink) needs 20 s after its last write, or the next run sends its points again.
     ///
     /// # Panics
     /// Propagates a panic of the background thread.
@@ -135,12 +143,12 @@ impl Drain {
             // The thread has ended without sending a summary, so it has panicked.
             Err(RecvTimeoutError::Disconnected) => match thread.join() {
                 Err(panic) if !std::thread::panicking() => std::panic::resume_unwind(panic),
-                _ => lock(&self.inner.so_far).clone(),
+                _ => lock(&self.inner.summary).clone(),
             },
             // The sink is hung. Its thread is detached, and ends when the program exits.
             Err(RecvTimeoutError::Timeout) => {
-                let counts = self.inner.offer.counts();
-                let mut summary = lock(&self.inner.so_far).clone();
+                let counts = self.inner.queue.counts();
+                let mut summary = lock(&self.inner.summary).clone();
                 summary.dropped = counts.dropped;
                 summary.points = summary.points.max(counts.accepted.saturating_sub(summary.samples));
                 summary.waiting = summary.points - summary.refused - summary.lost;
@@ -160,7 +168,7 @@ impl Drop for Drain {
 /// The state of the background thread.
 struct Worker {
     inner: Arc<Inner>,
-    take: Take<Event>,
+    queue: Take<Event>,
     sink: Box<dyn Sink>,
     options: Options,
     /// The histograms of each latency meter, by index. They are created at the meter's first sample.
@@ -179,17 +187,17 @@ struct Histograms {
 impl Worker {
     fn run(mut self) -> Summary {
         let mut meters_due = Instant::now() + self.options.interval;
-        let until = loop {
+        let deadline = loop {
             // Read the shutdown deadline before polling the queue. Nothing enters the queue once the deadline
             // is set, so an empty queue then means that all points have been handled.
-            let until = self.inner.until.get().copied();
+            let deadline = self.inner.deadline.get().copied();
             let wait =
-                if until.is_some() { Duration::ZERO } else { IDLE_FLUSH_DELAY.min(self.options.interval) };
-            let events = self.take.take(self.options.batch.max(1), wait);
-            if let Some(until) = until
+                if deadline.is_some() { Duration::ZERO } else { IDLE_FLUSH_DELAY.min(self.options.interval) };
+            let events = self.queue.take(self.options.batch.max(1), wait);
+            if let Some(deadline) = deadline
                 && events.is_empty()
             {
-                break until;
+                break deadline;
             }
 
             let idle = events.is_empty();
@@ -202,7 +210,7 @@ impl Worker {
             }
         };
         self.write_meters();
-        self.close(until)
+        self.close(deadline)
     }
 
     fn handle(&mut self, events: Vec<Event>) {
@@ -224,7 +232,7 @@ impl Worker {
                 Event::Wake => {}
             }
         }
-        lock(&self.inner.so_far).samples += samples;
+        lock(&self.inner.summary).samples += samples;
         self.write(&points);
     }
 
@@ -233,23 +241,23 @@ impl Worker {
             return;
         }
         let taken = self.sink.write(points);
-        let mut so_far = lock(&self.inner.so_far);
-        so_far.points += points.len() as u64;
+        let mut summary = lock(&self.inner.summary);
+        summary.points += points.len() as u64;
         match taken {
             Ok(taken) => {
-                so_far.refused += taken.refused;
-                so_far.lost += taken.dropped;
+                summary.refused += taken.refused;
+                summary.lost += taken.dropped;
             }
             Err(error) => {
-                so_far.lost += points.len() as u64;
-                so_far.reason = Some(error.to_string());
+                summary.lost += points.len() as u64;
+                summary.reason = Some(error.to_string());
             }
         }
     }
 
     fn flush(&mut self) {
         if let Err(error) = self.sink.flush() {
-            lock(&self.inner.so_far).reason = Some(error.to_string());
+            lock(&self.inner.summary).reason = Some(error.to_string());
         }
     }
 
@@ -305,11 +313,11 @@ impl Worker {
         Some(point)
     }
 
-    fn close(mut self, until: Instant) -> Summary {
-        let closed = self.sink.close(until.saturating_duration_since(Instant::now()));
-        let mut summary = lock(&self.inner.so_far).clone();
-        summary.dropped = self.inner.offer.counts().dropped;
-        summary.in_time = Instant::now() <= until + GRACE_PERIOD;
+    fn close(mut self, deadline: Instant) -> Summary {
+        let closed = self.sink.close(deadline.saturating_duration_since(Instant::now()));
+        let mut summary = lock(&self.inner.summary).clone();
+        summary.dropped = self.inner.queue.counts().dropped;
+        summary.in_time = Instant::now() <= deadline + GRACE_PERIOD;
         match closed {
             Ok(delivered) => {
                 summary.written = delivered.written;

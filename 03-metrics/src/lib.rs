@@ -31,6 +31,12 @@
 //! |---|---|
 //! | [`drain`] | the background thread between the queue and the sink |
 //! | [`chart`] | SVG charts |
+//!
+//! # Example
+//!
+//! This is `examples/latencies.rs`.
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/latencies.rs"), "```"))]
 
 pub mod chart;
 pub mod clock;

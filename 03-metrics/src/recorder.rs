@@ -76,43 +76,43 @@ pub(crate) enum Kind {
 }
 
 pub(crate) struct Inner {
-    pub(crate) offer: Offer<Event>,
+    pub(crate) queue: Offer<Event>,
     /// The [text bytes](Point::text_bytes) of the points in the queue.
     pub(crate) queued_bytes: AtomicUsize,
     /// Set in the first step of shutdown. Points and latency samples that are recorded afterward are dropped.
-    ending: AtomicBool,
-    /// Each call of `offer` holds a read lock while it enqueues an event, and acquires it without blocking.
+    is_closing: AtomicBool,
+    /// Each call of `enqueue` holds a read lock while it enqueues an event, and acquires it without blocking.
     /// Once shutdown gets the write lock, no such call is in progress.
-    offering: RwLock<()>,
+    enqueue_lock: RwLock<()>,
     /// The sink's deadline, set in the last step of shutdown. After that, nothing more enters the queue.
-    pub(crate) until: OnceLock<Instant>,
+    pub(crate) deadline: OnceLock<Instant>,
     /// The outcomes of the points that the background thread has dequeued so far.
-    pub(crate) so_far: Mutex<Summary>,
+    pub(crate) summary: Mutex<Summary>,
     pub(crate) meters: Mutex<Vec<Meter>>,
     stamps: Stamps,
     clock: fn() -> i64,
 }
 
 impl Inner {
-    /// Closes the queue to new events, and waits for the calls of `offer` that are in progress, but not past
-    /// `until`.
-    pub(crate) fn close(&self, until: Instant) {
-        self.ending.store(true, Ordering::SeqCst);
-        while self.offering.try_write().is_err() && Instant::now() < until {
+    /// Closes the queue to new events, and waits for the calls of `enqueue` that are in progress, but not past
+    /// `deadline`.
+    pub(crate) fn close(&self, deadline: Instant) {
+        self.is_closing.store(true, Ordering::SeqCst);
+        while self.enqueue_lock.try_write().is_err() && Instant::now() < deadline {
             std::thread::yield_now();
         }
-        self.until.get_or_init(|| until);
-        self.offer.wake(Event::Wake);
+        self.deadline.get_or_init(|| deadline);
+        self.queue.wake(Event::Wake);
     }
 
     /// Enqueues `event` unless the queue is full or shutdown has begun, and returns whether it did.
-    fn offer(&self, event: Event) -> bool {
-        if let Ok(_offering) = self.offering.try_read()
-            && !self.ending.load(Ordering::SeqCst)
+    fn enqueue(&self, event: Event) -> bool {
+        if let Ok(_guard) = self.enqueue_lock.try_read()
+            && !self.is_closing.load(Ordering::SeqCst)
         {
-            return self.offer.offer(event);
+            return self.queue.offer(event);
         }
-        self.offer.count_dropped();
+        self.queue.count_dropped();
         false
     }
 }
@@ -131,7 +131,7 @@ impl Inner {
 /// let sent = recorder.counter("sent", &[("topic", "humidity")])?;
 /// sent.add(1);
 /// recorder.point(Point::new("delivery").tag("topic", "humidity").field("seq", 1_u64));
-/// let summary = drain.finish(Duration::from_secs(5));
+/// let summary = drain.finish(Duration::from_secs(60));
 /// assert_eq!((summary.written, summary.dropped), (2, 0));
 /// # Ok::<(), metrics::recorder::MeterError>(())
 /// ```
@@ -141,19 +141,19 @@ pub struct Recorder(Arc<Inner>);
 impl Recorder {
     /// Starts the background thread that empties the recorder into `sink`.
     pub fn start(sink: impl Sink + 'static, options: Options) -> (Recorder, Drain) {
-        let (offer, take) = bounded(options.capacity);
+        let (queue, receiver) = bounded(options.capacity);
         let inner = Arc::new(Inner {
-            offer,
+            queue,
             queued_bytes: AtomicUsize::new(0),
-            ending: AtomicBool::new(false),
-            offering: RwLock::new(()),
-            until: OnceLock::new(),
-            so_far: Mutex::default(),
+            is_closing: AtomicBool::new(false),
+            enqueue_lock: RwLock::new(()),
+            deadline: OnceLock::new(),
+            summary: Mutex::default(),
             meters: Mutex::default(),
             stamps: Stamps::default(),
             clock: options.clock,
         });
-        (Recorder(inner.clone()), Drain::start(inner, take, Box::new(sink), options))
+        (Recorder(inner.clone()), Drain::start(inner, receiver, Box::new(sink), options))
     }
 
     /// Records a point, and returns whether the queue accepted it. A point without a timestamp gets a unique
@@ -167,9 +167,9 @@ impl Recorder {
         let bytes = point.text_bytes();
         let queued_before = self.0.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
         let is_accepted = if queued_before + bytes <= MAX_QUEUED_BYTES {
-            self.0.offer(Event::Point(point))
+            self.0.enqueue(Event::Point(point))
         } else {
-            self.0.offer.count_dropped();
+            self.0.queue.count_dropped();
             false
         };
         if !is_accepted {
@@ -220,7 +220,7 @@ impl Recorder {
 
     /// How many points and latencies were accepted and dropped so far.
     pub fn counts(&self) -> Counts {
-        self.0.offer.counts()
+        self.0.queue.counts()
     }
 
     /// Returns the index and kind of the meter with this name and these tags, registering it as `kind` if it
@@ -276,7 +276,7 @@ pub struct Latency {
 impl Latency {
     /// Records a duration in nanoseconds, and returns whether the queue accepted it.
     pub fn record_ns(&self, ns: u64) -> bool {
-        self.inner.offer(Event::Latency { meter: self.meter, ns })
+        self.inner.enqueue(Event::Latency { meter: self.meter, ns })
     }
 
     /// Records a duration, and returns whether the queue accepted it.

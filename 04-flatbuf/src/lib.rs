@@ -28,6 +28,12 @@
 //! | [`generated`] | the code that flatc generates from the schemas |
 //! | [`proxy`] | runs the gate on a connection |
 //! | [`anatomy`] | annotated hex dumps |
+//!
+//! # Example
+//!
+//! This is `examples/in_place.rs`.
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/in_place.rs"), "```"))]
 
 pub mod anatomy;
 mod deprecated;

@@ -35,6 +35,12 @@
 //! | [`cluster`] | the configuration of a cluster |
 //! | [`rules`] | the invariants, and the monitor that checks them |
 //! | [`setup`] | the configuration of simulated runs and of the model checker |
+//!
+//! # Example
+//!
+//! This is `examples/choose.rs`.
+//!
+#![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/choose.rs"), "```"))]
 
 pub mod acceptor;
 pub mod ballot;

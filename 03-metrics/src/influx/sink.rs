@@ -74,39 +74,39 @@ impl InfluxOptions {
 struct State {
     spool: Spool,
     delivery: Delivery,
-    /// `taken` counts the lines that this program appended to the spool file, and `earlier` those that an
-    /// earlier run left in it.
-    taken: u64,
-    earlier: u64,
-    /// `first` is the spool offset of the first line that still had to be sent at startup, and `own` is the
-    /// offset of the first line that this program appended.
-    first: u64,
-    own: u64,
+    /// The number of lines that this program has appended to the spool.
+    lines_appended: u64,
+    /// The number of lines that an earlier run left in the spool.
+    lines_inherited: u64,
+    /// The spool offset of the first line that still had to be sent at startup.
+    start_offset: u64,
+    /// The spool offset of the first line that this program appended.
+    first_appended_offset: u64,
     /// The offsets of rejected lines that may still be resent after a server crash. This set ensures that
     /// each is copied to the dead-letter file (`SPOOL.rejected`) only once.
     rejected_offsets: BTreeSet<u64>,
-    /// `put_aside` counts the lines moved to the dead-letter file, including those left by earlier runs.
-    /// `rejected` counts only this program's own rejected lines, once they can no longer be resent.
-    put_aside: u64,
-    rejected: u64,
+    /// The number of lines moved to the dead-letter file, including those left by earlier runs.
+    lines_dead_lettered: u64,
+    /// The number of this program's own lines that were rejected and can no longer be resent.
+    lines_rejected: u64,
     /// The most recent error that kept lines from being written.
-    reason: Option<String>,
+    last_error: Option<String>,
     /// Set when a file operation fails, which stops the sender.
-    broken: bool,
-    until: Option<Instant>,
+    has_file_error: bool,
+    shutdown_deadline: Option<Instant>,
 }
 
 impl State {
     /// Returns whether shutdown has begun, and has either timed out or has nothing left to wait for.
     fn should_stop(&self) -> bool {
-        let Some(until) = self.until else { return false };
-        Instant::now() >= until || self.delivery.is_settled() || self.delivery.is_refused()
+        let Some(deadline) = self.shutdown_deadline else { return false };
+        Instant::now() >= deadline || self.delivery.is_settled() || self.delivery.is_refused()
     }
 
     /// Limits `wait` to the time remaining before the shutdown deadline.
     fn limit_to_deadline(&self, wait: Duration) -> Duration {
-        match self.until {
-            Some(until) => wait.min(until.saturating_duration_since(Instant::now())),
+        match self.shutdown_deadline {
+            Some(deadline) => wait.min(deadline.saturating_duration_since(Instant::now())),
             None => wait,
         }
     }
@@ -116,7 +116,7 @@ impl State {
     fn settle(&mut self, now_us: u64) {
         let settled_offset = self.delivery.settle(now_us);
         if let Err(error) = self.spool.settle(settled_offset) {
-            self.reason = Some(error.to_string());
+            self.last_error = Some(error.to_string());
         }
 
         // A settled line is never resent, so its rejection is final.
@@ -124,9 +124,9 @@ impl State {
             && offset < settled_offset
         {
             self.rejected_offsets.remove(&offset);
-            let is_own_line = offset >= self.own;
+            let is_own_line = offset >= self.first_appended_offset;
             if is_own_line {
-                self.rejected += 1;
+                self.lines_rejected += 1;
             }
         }
     }
@@ -136,12 +136,12 @@ impl State {
     fn answered(&mut self, now_us: u64, batch: Batch, verdict: Verdict, message: Option<String>) {
         match self.delivery.answered(now_us, batch, verdict) {
             Answered::Acknowledged => {
-                if self.put_aside == 0 && self.delivery.is_done() {
-                    self.reason = None;
+                if self.lines_dead_lettered == 0 && self.delivery.is_done() {
+                    self.last_error = None;
                 }
             }
             Answered::PutAside => self.dead_letter(batch, message.unwrap_or_default()),
-            Answered::Again => self.reason = message,
+            Answered::Again => self.last_error = message,
         }
     }
 
@@ -165,12 +165,12 @@ impl State {
 
     /// Moves the single line of `batch` to the dead-letter file, unless an earlier attempt already did.
     fn dead_letter(&mut self, batch: Batch, why: String) {
-        self.reason = Some(why.clone());
+        self.last_error = Some(why.clone());
         if self.rejected_offsets.insert(batch.from) {
-            self.put_aside += 1;
+            self.lines_dead_lettered += 1;
             if let Err(error) = self.spool.put_aside(batch.from, batch.to, &why) {
-                self.reason = Some(error.to_string());
-                self.broken = true;
+                self.last_error = Some(error.to_string());
+                self.has_file_error = true;
             }
         }
     }
@@ -207,6 +207,9 @@ impl Shared {
 /// retries temporary failures with backoff, and moves permanently rejected lines to the dead-letter file
 /// `SPOOL.rejected`. Lines that are unsent at shutdown stay in the spool for the next program that opens it.
 ///
+/// An acknowledged line also stays there for [20 s](Bounds::settle_us), because the server may still lose it in a crash.
+/// Give [`Drain::finish`](crate::Drain::finish) more than that, or the next run sends those lines again.
+///
 /// The sink prints a warning to stderr when it first sends a name with a backslash that InfluxDB 1 and 2 misread.
 pub struct InfluxSink {
     shared: Shared,
@@ -236,23 +239,23 @@ impl InfluxSink {
     fn send(target: Target, options: InfluxOptions, mut spool: Spool) -> Result<Self, SinkError> {
         let settled = spool.settled();
         let end = spool.end();
-        let earlier = spool.lines_after(settled)?;
+        let lines_inherited = spool.lines_after(settled)?;
         // The jitter seed only has to differ between programs that start at the same time.
         let seed = wall::now_ns().unsigned_abs() ^ u64::from(std::process::id()) << 32;
         let delivery = Delivery::new(options.bounds, settled, end, seed);
         let state = State {
             spool,
             delivery,
-            taken: 0,
-            earlier,
-            first: settled,
-            own: end,
+            lines_appended: 0,
+            lines_inherited,
+            start_offset: settled,
+            first_appended_offset: end,
             rejected_offsets: BTreeSet::new(),
-            put_aside: 0,
-            rejected: 0,
-            reason: None,
-            broken: false,
-            until: None,
+            lines_dead_lettered: 0,
+            lines_rejected: 0,
+            last_error: None,
+            has_file_error: false,
+            shutdown_deadline: None,
         };
 
         let shared = Shared(Arc::new(SharedInner { state: Mutex::new(state), changed: Condvar::new() }));
@@ -269,7 +272,7 @@ impl InfluxSink {
 
     /// How many lines an earlier program had left in the spool.
     pub fn earlier(&self) -> u64 {
-        self.shared.lock().earlier
+        self.shared.lock().lines_inherited
     }
 
     /// Returns the number of lines in the spool that are unsent or may have to be sent again, including those
@@ -291,7 +294,7 @@ impl InfluxSink {
     /// Returns the number of lines that the server rejected and that were moved to `SPOOL.rejected`,
     /// including lines that earlier runs left in the spool.
     pub fn put_aside(&self) -> u64 {
-        self.shared.lock().put_aside
+        self.shared.lock().lines_dead_lettered
     }
 
     /// Returns how many of this program's lines have been written, spooled and rejected so far. An
@@ -308,16 +311,17 @@ impl InfluxSink {
 
 /// Returns the outcome of this program's lines, counting those before `offset` as delivered.
 fn delivered(state: &mut State, offset: u64) -> Result<Delivered, SinkError> {
-    let left = state.spool.lines_after(offset)?;
-    let all_sent = state.earlier + state.taken - left;
+    let lines_left = state.spool.lines_after(offset)?;
+    let lines_sent = state.lines_inherited + state.lines_appended - lines_left;
     // The lines of earlier runs come first in the spool.
-    let own_sent = all_sent.saturating_sub(state.earlier);
+    let own_lines_sent = lines_sent.saturating_sub(state.lines_inherited);
     let unsettled_rejections =
-        state.rejected_offsets.range(state.own..).filter(|start| **start < offset).count() as u64;
-    let rejected = state.rejected + unsettled_rejections;
-    let spooled = state.taken - own_sent;
-    let reason = state.reason.clone();
-    Ok(Delivered { written: own_sent - rejected, spooled, rejected, reason })
+        state.rejected_offsets.range(state.first_appended_offset..).filter(|start| **start < offset).count()
+            as u64;
+    let rejected = state.lines_rejected + unsettled_rejections;
+    let spooled = state.lines_appended - own_lines_sent;
+    let reason = state.last_error.clone();
+    Ok(Delivered { written: own_lines_sent - rejected, spooled, rejected, reason })
 }
 
 /// A handle for reading the progress of an `InfluxSink`, or stopping it, while a recorder owns the sink.
@@ -329,13 +333,13 @@ impl Watch {
     /// send.
     pub fn acknowledged(&self) -> (u64, u64) {
         let state = self.0.lock();
-        (state.delivery.sent() - state.first, state.spool.end() - state.first)
+        (state.delivery.sent() - state.start_offset, state.spool.end() - state.start_offset)
     }
 
     /// Makes the sink stop immediately. Lines that are unsent, or that the server may not have on disk yet,
     /// stay in the spool file.
     pub fn hurry(&self) {
-        self.0.lock().until = Some(Instant::now());
+        self.0.lock().shutdown_deadline = Some(Instant::now());
         self.0.wake_sender();
     }
 }
@@ -345,11 +349,11 @@ impl Sink for InfluxSink {
         let (lines, mut taken) = lines_of(points);
         let mut state = self.shared.lock();
         if state.spool.append(&lines)? {
-            state.taken += taken.taken;
+            state.lines_appended += taken.taken;
             let end = state.spool.end();
             state.delivery.grown(end);
         } else {
-            state.reason = Some("the spool is full".to_string());
+            state.last_error = Some("the spool is full".to_string());
             taken.dropped = taken.taken;
             taken.taken = 0;
         }
@@ -369,7 +373,7 @@ impl Sink for InfluxSink {
         // them in a crash.
         let settled = state.spool.settled();
         if settled < state.delivery.sent() {
-            state.reason.get_or_insert_with(|| UNSETTLED.to_string());
+            state.last_error.get_or_insert_with(|| UNSETTLED.to_string());
         }
         delivered(&mut state, settled)
     }
@@ -378,9 +382,9 @@ impl Sink for InfluxSink {
 impl InfluxSink {
     fn end(&mut self, timeout: Duration) {
         let Some(thread) = self.thread.take() else { return };
-        let until = Instant::now() + timeout;
+        let deadline = Instant::now() + timeout;
         // Keep the shutdown deadline if `Watch::hurry` has already set one.
-        self.shared.lock().until.get_or_insert(until);
+        self.shared.lock().shutdown_deadline.get_or_insert(deadline);
         self.shared.wake_sender();
 
         let ended = self.done.recv_timeout(timeout.saturating_add(GRACE_PERIOD));
@@ -449,7 +453,7 @@ impl Sender {
         let shared = self.shared.clone();
         let mut state = shared.lock();
         loop {
-            if state.broken {
+            if state.has_file_error {
                 return None;
             }
 
@@ -486,8 +490,8 @@ impl Sender {
                         return Some((Batch { from, to, lines: count }, lines));
                     }
                     Err(error) => {
-                        state.reason = Some(error.to_string());
-                        state.broken = true;
+                        state.last_error = Some(error.to_string());
+                        state.has_file_error = true;
                         continue;
                     }
                 },

@@ -76,6 +76,9 @@ impl Deployment {
 
     /// Starts `node` in a new container, and waits until it listens.
     ///
+    /// The deployment records the node's output only until the container first stops, because testcontainers does not
+    /// reattach a log consumer in `container.start()`. `container.stderr_to_vec()` also returns the later output.
+    ///
     /// # Errors
     /// Fails if the node does not start, or if an earlier container of this node has not been removed.
     ///

@@ -7,6 +7,7 @@ It needs `cargo build --bins --examples`, iproute2 and iptables. The tests wait 
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -95,6 +96,19 @@ class FailingPeers(Case):
 
         self.assertEqual(len(self.connections("alpha", "beta")), 1)
 
+    def test_stopped_proxy_does_not_grow_its_publisher(self) -> None:
+        proxy = self.start("alpha", "zmq proxy proxy --xsub alpha:7001 --xpub alpha:7000").expect(":7000")
+        self.python("beta", SUBSCRIBER).expect("subscribed")
+        publisher = self.start("gamma", f"zmq sensors publisher --connect alpha:7001 --station {'x' * 8000}")
+        gamma = self.network.machines["gamma"]
+        self.wait_until(lambda: re.search(r"bytes_acked:\d{6}", gamma.run("ss -Hti dport 7001")))
+
+        proxy.process.send_signal(signal.SIGSTOP)
+        time.sleep(20)
+
+        [peak_kb] = re.findall(r"VmHWM:\s*(\d+)", gamma.run(f"cat /proc/{publisher.process.pid}/status"))
+        self.assertLess(int(peak_kb), 50_000)
+
     def test_dead_subscriber_leaves_the_gateway_of_lab_12(self) -> None:
         gateway = self.start("alpha", "pubsub up --listen alpha").expect("ready")
         subscriber = SUBSCRIBER.replace("7000", "7201").replace(r"\0\x01\x01", r"\0\x05\x01news")
@@ -134,8 +148,8 @@ class FailingPeers(Case):
             subscriber.expect(f"of {name}:")
             self.stop(publisher)
 
-        # Each relay that still dials has a listening port.
-        self.wait_until(lambda: len(self.network.machines["alpha"].run("ss -Hltn").splitlines()) == 1)
+        # The two DHT nodes have a listening port each, and so does the relay that dials the last publisher.
+        self.wait_until(lambda: len(self.network.machines["alpha"].run("ss -Hltn").splitlines()) == 3)
 
     def test_waiting_source_releases_a_worker_that_has_left(self) -> None:
         self.start("alpha", "zmq pipeline sink").expect("listening")

@@ -6,12 +6,15 @@ use super::proxy::publish_through;
 use super::terminal::{LINGER, print_line};
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
+use futures_util::FutureExt;
 use simnet::campaign::parse_seed;
 use simnet::delay::Micros;
 use simnet::lab::waiting;
 use simnet::local::address::{is_local, remote_advice};
 use std::time::Duration;
-use zeromq::{PubSocket, Socket};
+use tokio::task::yield_now;
+use tokio::time::sleep;
+use zeromq::{PubSocket, Socket, SocketRecv, SocketSend, XPubSocket};
 use zmq::endpoint;
 use zmq::relay::Inbound;
 use zmq::sensors::publisher::publish;
@@ -36,7 +39,8 @@ pub enum Role {
         /// The host or endpoint to listen on [default: 127.0.0.1].
         #[arg(long)]
         bind: Option<String>,
-        /// Connect to a proxy's endpoint for publishers instead of listening.
+        /// Connect to a proxy's endpoint for publishers instead of listening. Publishing pauses while that proxy does not
+        /// read.
         #[arg(long, conflicts_with_all = ["bind", "port"])]
         connect: Option<String>,
         /// The station's name, without spaces.
@@ -104,18 +108,18 @@ pub async fn sensors(role: Role) -> Result<()> {
             let mut published = 0;
             let readings = Station::new(&station, seed).take(readings.unwrap_or(usize::MAX));
             let mut readings = readings.inspect(|_| published += 1);
-            let mut send =
-                async |socket: &mut PubSocket| Ok(publish(socket, &mut readings, every.into()).await?);
-            // A PUB drops its queue when it closes, so only the messages that have already left it are
-            // delivered.
             if let Some(proxy) = connect {
+                let send = async |socket: &mut _| {
+                    publish_with_backpressure(socket, &mut readings, every.into()).await
+                };
                 let outbound = publish_through(&proxy, CONNECT_TIMEOUT, send).await?;
                 let _ = outbound.finish(LINGER).await;
             } else {
                 let mut socket = PubSocket::new();
                 let inbound = Inbound::open(&at, &mut socket).await?;
                 print_line(&format!("listening on {} (PUB)", inbound.address));
-                send(&mut socket).await?;
+                publish(&mut socket, &mut readings, every.into()).await?;
+                // A PUB drops its queue when it closes, so only the messages that have already left it are delivered.
                 drop(socket);
                 let _ = inbound.finish(LINGER).await;
             }
@@ -124,6 +128,21 @@ pub async fn sensors(role: Role) -> Result<()> {
         }
         Role::Subscriber(args) => listen(&args).await,
     }
+}
+
+/// Publishes to a single peer, and waits while that does not read. A PUB would instead queue 100,000 readings of any size.
+async fn publish_with_backpressure(
+    socket: &mut XPubSocket,
+    readings: impl Iterator<Item = Reading>,
+    every: Duration,
+) -> Result<()> {
+    for reading in readings {
+        // An XPUB applies subscriptions only when the program receives them.
+        while let Some(Ok(_)) = socket.recv().now_or_never() {}
+        socket.send(reading.to_string().into()).await?;
+        if every.is_zero() { yield_now().await } else { sleep(every).await }
+    }
+    Ok(())
 }
 
 /// The subscriber's callbacks, which print every reading and every unexpected message.

@@ -36,7 +36,7 @@ pub enum PublishError {
 /// A publisher that confirms each new subscriber's subscriptions by sending it a welcome message.
 ///
 /// It does so only during [`publish`](Self::publish) and [`wait_for`](Self::wait_for), so a subscriber of an idle
-/// publisher cannot join. A program with long pauses can publish every second on a topic that nobody subscribes to.
+/// publisher cannot join. A program with long pauses can publish every second on an unused topic.
 pub struct Publisher {
     socket: XPubSocket,
     inbound: Inbound,

@@ -9,6 +9,9 @@ use zeromq::{PubSocket, SocketSend, ZmqError, ZmqMessage};
 
 /// Publishes each of `readings`, and pauses for `every` after each.
 ///
+/// A PUB queues up to 100,000 messages of any size for a subscriber that does not read. Bind it behind an
+/// [inbound relay](crate::relay::Inbound), which disconnects such a subscriber after 5 s.
+///
 /// # Errors
 /// Fails if the socket fails to send.
 pub async fn publish(

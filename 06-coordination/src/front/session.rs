@@ -19,7 +19,7 @@ use std::time::{Duration, Instant, SystemTime};
 pub(super) const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 /// The xid (request id) that ZooKeeper reserves for pings.
 const PING_XID: i32 = -2;
-/// The xid of the requests whose replies nobody waits for.
+/// The xid of the requests whose replies are ignored.
 const UNAWAITED_XID: i32 = 0;
 
 /// A session, which the program's thread and the background thread share.

@@ -21,7 +21,7 @@ from laptop_network import Machine, enter_private_namespaces
 MAIN_LABS = sorted(ROOT.glob("0[013-8]-*"))
 EXAMPLES = {path.stem: path for lab in MAIN_LABS for path in lab.glob("examples/*.rs")}
 EXAMPLES["bully"] = ROOT / "simnet/examples/bully.rs"
-COMMAND = re.compile(r"(\w*)\$ cargo run -p (?:lab-)?(\w+)(?: --features \w+)?(?: --example (\w+))? -- (.*)")
+COMMAND = re.compile(r"(\w*)\$ cargo run(?: -p lab-(\w+))?(?: --example (\w+))? -- (.*)")
 
 
 def expect_line(terminal: Terminal, line: str) -> None:
@@ -64,7 +64,7 @@ class Examples(unittest.TestCase):
                 name, program, named_example, arguments = command.groups()
                 if named_example:
                     self.assertEqual(named_example, example)
-                    self.assertTrue(EXAMPLES[example].parents[1].name.endswith(program), line)
+                    self.assertTrue(EXAMPLES[example].parents[1].name.endswith(program or "simnet"), line)
                     program = f"examples/{example}"
                 terminals[name] = self.start(f"{program} {arguments}")
                 if not name:

@@ -2,7 +2,7 @@
 //! runs first in the simulation and then over TCP. It needs no lab.
 //!
 //! ```console
-//! $ cargo run -p simnet --features local --example bully -- n1=127.0.0.1:7001,n2=127.0.0.1:7002,n3=127.0.0.1:7003
+//! $ cargo run --example bully -- n1=127.0.0.1:7001,n2=127.0.0.1:7002,n3=127.0.0.1:7003
 //! simulated: n1 follows n3
 //! simulated: n1 follows n2, after n3 has crashed
 //! over TCP: n1 follows n3

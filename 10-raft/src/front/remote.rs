@@ -66,7 +66,7 @@ impl Connection {
 
 /// A client of a running cluster. It has one request in flight at a time.
 ///
-/// Like the [gateway](crate::front::gateway::open), it works only with the state machine [`Store`](crate::store::Store).
+/// Like the [gateway](crate::front::gateway::open), it works only with the state machine [`Store`].
 #[derive(Debug)]
 pub struct Remote {
     /// The members' client addresses, indexed by node id.

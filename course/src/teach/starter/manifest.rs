@@ -226,6 +226,19 @@ pub fn remove_instructor_dependencies(manifest: &mut DocumentMut) -> Result<()> 
     Ok(())
 }
 
+/// Removes all dev-dependencies except those listed in `package.metadata.course.example-dependencies`, and that list.
+pub fn remove_test_dependencies(manifest: &mut DocumentMut) -> Result<()> {
+    let list = remove(manifest.as_table_mut(), "package.metadata.course.example-dependencies");
+    if list.is_none() {
+        manifest.remove("dev-dependencies");
+        return Ok(());
+    }
+    let dependencies = manifest.get_mut("dev-dependencies").and_then(Item::as_table_mut);
+    let dependencies = dependencies.context("`example-dependencies` needs a table [dev-dependencies]")?;
+    dependencies.retain(|name, _| strings(list.as_ref()).iter().any(|listed| *listed == name));
+    Ok(())
+}
+
 /// Makes the `cargo course` alias run the full `course` binary directly, instead of through the small
 /// `course-run` launcher.
 pub fn alias_complete_tool(config: &mut DocumentMut) -> Result<()> {

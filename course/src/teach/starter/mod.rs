@@ -458,7 +458,10 @@ fn remove_instructor_files(tree: &mut Tree) -> Result<()> {
     }
 
     manifest::remove_keys(tree, manifest::ROOT, &["workspace.metadata.course-check"])?;
-    manifest::remove_keys(tree, "simnet/Cargo.toml", &["dev-dependencies", "bench", "test"])?;
+    manifest::remove_keys(tree, "simnet/Cargo.toml", &["bench", "test"])?;
+    if tree.contains_key("simnet/Cargo.toml") {
+        manifest::edit(tree, "simnet/Cargo.toml", manifest::remove_test_dependencies)?;
+    }
     manifest::edit(tree, "course/Cargo.toml", manifest::remove_instructor_dependencies)?;
     // Make `cargo course` run the full `course` binary directly. A student's first command needs it anyway,
     // so building the small `course-run` launcher first would save no time.

@@ -162,7 +162,8 @@ mod tests {
 
         let merged = carry_over(root.path(), &file(BASE), &file(&own), &file(&new)).unwrap();
 
-        let expected = BASE.replace("\"simnet\"", "\"simnet\", \"07-paxos\", \"mine\"") + "itoa = \"1\"\n";
+        let members = "\n    \"simnet\",\n    \"07-paxos\",\n    \"mine\",\n";
+        let expected = BASE.replace("\"simnet\"", members) + "itoa = \"1\"\n";
         assert_eq!(merged.new.text(), Some(expected.as_str()));
         assert_eq!(merged.own.text(), Some(BASE));
     }

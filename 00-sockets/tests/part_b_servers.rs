@@ -130,7 +130,7 @@ fn part_b_the_server_with_threads_answers() {
     answers(Model::Threads);
 }
 
-/// The event-loop server answers every request on a connection.
+/// The event-loop server answers every request, handles errors, and uses no CPU while its connections are idle.
 #[test]
 fn part_b_the_server_with_poll_answers() {
     answers(Model::Poll);

@@ -166,7 +166,7 @@ fn check_that_every_reply_frame_counts(listener: &TcpListener) {
     expect_that(rule, "Err(Closed(2))", matches!(answer, Err(ClientError::Closed(2))), answer);
 }
 
-/// A refused connection and an unknown host name each produce a clear error.
+/// The client tries every address of a name. A refused connection and an unknown host name each produce a clear error.
 #[test]
 fn part_c_nobody_listens() {
     let (_held, address) = closed_port();
@@ -240,7 +240,9 @@ fn repeat_test_with_two_addresses() {
             }
         }
     }
-    eprintln!("note: `localhost` has only one address, so the fallback to a second one was not tested");
+    eprintln!(
+        "partly skipped on this machine: it did not check that the client tries every address of a name, because `localhost` has only one, and `unshare` could not add another"
+    );
 }
 
 /// The client times out if the server never replies.

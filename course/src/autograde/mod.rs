@@ -222,7 +222,7 @@ fn run_once(run: &TestRun, deadline: &mut Deadline) -> Result<Vec<Graded>> {
     if left.is_zero() {
         let names = run.selected().map(|test| test.name.clone());
         return Ok(names
-            .map(|name| Graded { name, verdict: Verdict::NotRun, took: Duration::ZERO })
+            .map(|name| Graded { name, verdict: Verdict::NotRun, took: Duration::ZERO, skipped_check: None })
             .collect());
     }
 

@@ -132,6 +132,13 @@ pub struct Graded {
     pub verdict: Verdict,
     /// The test's [own time on one core](OwnTime::on_one_core).
     pub took: Duration,
+    /// The [line](partly_skipped) in which the test has named a check that it could not make.
+    pub skipped_check: Option<String>,
+}
+
+/// Returns the line of a test's `output` that names a check which this machine does not allow.
+pub fn partly_skipped(output: &str) -> Option<&str> {
+    output.lines().find(|line| line.starts_with("partly skipped on this machine: "))
 }
 
 /// The result of building and running the tests.
@@ -236,6 +243,7 @@ impl<'a> TestRun<'a> {
             } else {
                 let verdict = Verdict::Unmet(missing);
                 state.progress().finished.push(Graded {
+                    skipped_check: None,
                     name: test.name.clone(),
                     verdict,
                     took: Duration::ZERO,
@@ -404,7 +412,12 @@ impl<'a> TestRun<'a> {
             follows_timeout || self.deadline.is_some_and(|deadline| state.elapsed() >= deadline)
         };
         if left == Some(Duration::ZERO) || is_too_late() {
-            return Ok(Graded { name: test.name.clone(), verdict: Verdict::NotRun, took: Duration::ZERO });
+            return Ok(Graded {
+                name: test.name.clone(),
+                verdict: Verdict::NotRun,
+                took: Duration::ZERO,
+                skipped_check: None,
+            });
         }
 
         let own_limit = self.own_limit(test, state);
@@ -452,7 +465,8 @@ impl<'a> TestRun<'a> {
         if verdict.is_hung() {
             state.first_hung.fetch_min(position, Ordering::Relaxed);
         }
-        Ok(Graded { name: test.name.clone(), verdict, took: time.on_one_core() })
+        let skipped_check = partly_skipped(&done.output.text).map(str::to_owned);
+        Ok(Graded { name: test.name.clone(), verdict, took: time.on_one_core(), skipped_check })
     }
 
     /// Returns whether grading's limit on memory applies to `test`, and is exceeded.

@@ -191,10 +191,15 @@ fn page(workspace: &Workspace, lab: &Lab, part: Option<&Part>, tests: &[Graded],
         }
     }
     for test in tests {
-        if let Verdict::Skipped(reason) = &test.verdict {
-            let note = format!("{} was skipped on this platform, which costs no points: {reason}", test.name);
-            page.push_str(&format!("\n{}", show::wrap(&note, 0, table::width())));
-        }
+        let skipped = match (&test.verdict, &test.skipped_check) {
+            (Verdict::Skipped(reason), _) => {
+                &format!("skipped on this platform, which costs no points: {reason}")
+            }
+            (_, Some(line)) => line,
+            _ => continue,
+        };
+        let note = format!("{} was {skipped}. Grading may still check this.", test.name);
+        page.push_str(&format!("\n{}", show::wrap(&note, 0, table::width())));
     }
     page.push_str(&solved_parts_note(lab, solved, tests));
     page.push_str(&unwritten(lab, tests));
@@ -499,6 +504,7 @@ mod tests {
         let folder = Folder::read(std::path::Path::new("01-x")).unwrap();
         let lab = Lab { folder, sheet: lab::parse(sheet).unwrap() };
         let stopped = |task: &str| Graded {
+            skipped_check: None,
             name: String::new(),
             verdict: Verdict::Failed(Failure::read(&format!("not yet implemented: {task}"))),
             took: Duration::ZERO,

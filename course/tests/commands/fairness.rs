@@ -17,7 +17,8 @@ pub fn course() -> Fixture {
     course.replace(
         "01-counter/tests/part_a_counting.rs",
         "fn part_a_begins_at_zero() {",
-        "fn part_a_begins_at_zero() {\n    assert_eq!(std::env::var(\"SIMNET_COVERAGE\").as_deref(), Ok(\"optional\"));",
+        "fn part_a_begins_at_zero() {\n    assert_eq!(std::env::var(\"SIMNET_COVERAGE\").as_deref(), Ok(\"optional\"));\n    \
+         eprintln!(\"partly skipped on this machine: it has no abacus\");",
     );
     course
 }
@@ -33,7 +34,8 @@ fn solved_starter(course: &Fixture, parent: &tempfile::TempDir) -> PathBuf {
 fn test_and_next_give_full_points() {
     let course = course();
     let note = "part_b_undo_is_exact was skipped on this platform, which costs no points: needs Plan 9";
-    course.course(&["test", "01"]).expect(0, &["3/3  skipped", note, "all 6 points"]);
+    let partly = "part_a_begins_at_zero was partly skipped on this machine: it has no abacus";
+    course.course(&["test", "01"]).expect(0, &["3/3  skipped", note, partly, "all 6 points"]);
     course.course(&["next", "01"]).expect(0, &["all 6 points"]);
     course.course(&["check"]).expect(0, &[]);
 }

@@ -183,6 +183,7 @@ fn skipped_tests_and_coverage_goals_cost_no_points_and_students_cannot_skip_test
     class.expect_points(&[("correct", 6), ("skips", 4)]);
     let marks = class.result("students/correct/marks.json");
     assert!(marks.contains("part_b_undo_is_exact was skipped on this platform: needs Plan 9"), "{marks}");
+    assert!(marks.contains("part_a_begins_at_zero was partly skipped on this machine"), "{marks}");
 }
 
 #[test]

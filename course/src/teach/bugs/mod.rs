@@ -612,7 +612,7 @@ mod tests {
     }
 
     fn test(name: &str, verdict: Verdict) -> Graded {
-        Graded { name: name.to_owned(), verdict, took: Duration::ZERO }
+        Graded { name: name.to_owned(), verdict, took: Duration::ZERO, skipped_check: None }
     }
 
     fn failed(text: &str) -> Verdict {

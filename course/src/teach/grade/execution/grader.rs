@@ -15,6 +15,7 @@ use crate::teach::grade::scores::score::{FORMAT, SubmissionScore, TestScore, Ver
 use crate::teach::grade::submission::submissions::Submission;
 use crate::testing::external;
 use crate::testing::failure::{self, Failure};
+use crate::testing::graded::partly_skipped;
 use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result, bail, ensure};
 use course_run::lab::{Lab, Part, Test};
@@ -52,6 +53,9 @@ pub struct Grader<'a> {
 
 /// The maximum size of the output that is stored for a failed test.
 const MAX_OUTPUT_BYTES: usize = 64 << 10;
+
+/// The maximum size of a remark that comes from a test's output.
+const MAX_REMARK_BYTES: usize = 300;
 
 /// The shortest delay by the machine that is assumed to trigger a timeout inside a test with real sockets or
 /// processes.
@@ -102,7 +106,7 @@ impl Grader<'_> {
         let tests = self.run_all(slot, &system, external_limits)?;
         let mut notes = submission.notes.clone();
         for test in &tests {
-            // A test that passes has a summary only if it was skipped.
+            // A test that passes has a summary only if it was skipped, wholly or in part.
             if test.passed() && !test.summary.is_empty() {
                 notes.push(format!("{} was {}", test.test, test.summary));
             }
@@ -345,6 +349,8 @@ fn test_score(part: &Part, test: &Test, ended: &Outcome, secret: &str, limits: &
             && line.starts_with(harness::SKIPPED)
         {
             test_score.summary = line.to_owned();
+        } else if let Some(line) = partly_skipped(&output) {
+            test_score.summary = truncated(line, MAX_REMARK_BYTES);
         }
         return test_score;
     }

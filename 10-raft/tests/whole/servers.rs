@@ -219,6 +219,8 @@ fn member_with_the_highest_last_entry_keeps_the_acknowledged_writes() {
     copy_directory(&backup, &cluster.folder(2));
 
     let last_entries = [0, 1, 2].map(|member| {
+        let inspected =
+            crate::inspect::inspect(&cluster.folder(member), None).expect("the member is stopped");
         cluster.run(member, &[]);
         let members = wait_for("`members` gets a reply", || {
             let (succeeded, text) = cluster.shell(&["-c", "members"]);
@@ -232,6 +234,7 @@ fn member_with_the_highest_last_entry_keeps_the_acknowledged_writes() {
             last,
             printed_last_entry(&cluster.log(member)),
         );
+        expect("`raft inspect` prints the same entry", last, printed_last_entry(&inspected));
         last
     });
     let is_longest = last_entries[0].index > last_entries[1].index;

@@ -137,9 +137,10 @@ fn ensemble_regains_its_members_after_force_new_cluster() {
     for member in others.iter() {
         cluster.wipe(*member);
     }
+    let inspected = crate::inspect::inspect(&cluster.folder(forced), None).expect("the member is stopped");
     cluster.run(forced, &["--force-new-cluster"]);
-    // An ensemble has no command `members`, so an operator chooses the member by this line.
-    cluster.wait_for_log(forced, "starts with the last entry");
+    let last = crate::cluster::printed_last_entry(&inspected);
+    cluster.wait_for_log(forced, &raft::node::Notice::LastEntry(last).to_string());
     write(&cluster, forced, "/alone");
     for member in others.iter() {
         cluster.run(*member, &[]);

@@ -1,6 +1,7 @@
 //! The subcommands that are specific to this lab. Provided code.
 
 mod cluster;
+mod inspect;
 mod load;
 mod serve;
 mod shell;
@@ -22,6 +23,8 @@ pub enum LabCommand {
     Shell(shell::Shell),
     /// Measure the write throughput and latency of a running cluster
     Load(load::Load),
+    /// Print the cluster, the last entry and any damage of a stopped member, without changing its directory
+    Inspect(inspect::Inspect),
 }
 
 /// Runs a subcommand.
@@ -32,5 +35,6 @@ pub fn execute(subcommand: LabCommand) -> anyhow::Result<ExitCode> {
         LabCommand::Coordination(coordination) => coordination.run(),
         LabCommand::Shell(shell) => shell.run(),
         LabCommand::Load(load) => load.run(),
+        LabCommand::Inspect(inspect) => inspect.run(),
     }
 }

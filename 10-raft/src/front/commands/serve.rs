@@ -1,7 +1,7 @@
 //! `raft serve`: runs one member, which serves clients on real sockets. Provided code.
 
 use super::cluster::Members;
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 use raft::front::supervisor::exit_with_supervisor;
 use raft::front::timeouts::Timeouts;
 use raft::front::{disk_watch, gateway};
@@ -12,8 +12,9 @@ use simnet::local::address::listen_address;
 use simnet::local::child::{serve_member, warn_of_volatile_state};
 use simnet::local::cluster::Membership;
 use simnet::local::gateway::Gateway;
-use simnet::local::node::Options;
+use simnet::local::node::{NodeError, Options};
 use simnet::local::peers::Host;
+use simnet::local::storage::StorageError;
 use simnet::local::transport::TransportKind;
 use simnet::storage::Contents;
 use simnet::text::warn;
@@ -25,6 +26,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
+
+/// The name of this service in a data directory.
+pub const PROGRAM: &str = "10-raft raft";
 
 /// Run one member of the key-value store.
 #[derive(clap::Args, Clone, Debug)]
@@ -51,7 +55,7 @@ impl Serve {
             Node::Member(Box::new(member.with_deletions(is_deletion).with_admission_control()))
         };
         let service = Replicated {
-            program: "10-raft raft",
+            program: PROGRAM,
             notice: notice_of,
             disk_space: |is_full| Message::DiskSpace { is_full },
         };
@@ -91,7 +95,7 @@ pub struct MemberArgs {
     timeouts: Timeouts,
     /// Make this member the only voter, keeping its data. Use this only if a majority is permanently lost:
     /// committed writes that this member lacks are discarded. Choose the member whose last entry has the highest
-    /// term, and among those the highest index
+    /// term, and among those the highest index; `raft inspect` prints it
     #[arg(long, requires = "name")]
     force_new_cluster: bool,
 }
@@ -193,7 +197,12 @@ impl MemberArgs {
             false
         };
         serve_member(process, options, membership, (listen, &hosts), open_gateway, print_notice, None)
-            .map_err(|error| anyhow::anyhow!("{name}: {error}"))?;
+            .map_err(|error| match error {
+                NodeError::Storage(StorageError::Damaged { .. }) => anyhow!(
+                    "{name}: {error}. If no other member has the data, `raft inspect DIR --salvage COPY` keeps what precedes the damage"
+                ),
+                _ => anyhow!("{name}: {error}"),
+            })?;
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -12,6 +12,9 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+/// The name of this service in a data directory.
+pub const PROGRAM: &str = "10-raft coordination";
+
 /// Run a replicated ZooKeeper-compatible service, for clients such as zkCli.sh and kazoo.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Coordination {
@@ -54,7 +57,7 @@ impl Coordination {
             gateway::open(listener, clients, self.service.max_connections, client_message)
         };
         let service = Replicated {
-            program: "10-raft coordination",
+            program: PROGRAM,
             notice: notice_of,
             disk_space: |is_full| Message::Log(raft::Message::DiskSpace { is_full }),
         };

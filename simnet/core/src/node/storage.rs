@@ -103,6 +103,12 @@ impl Contents {
         self.after_damage.get_or_insert_default();
     }
 
+    /// Returns whether the log has a gap where a damaged entry was dropped.
+    #[doc(hidden)]
+    pub fn is_damaged(&self) -> bool {
+        self.after_damage.is_some()
+    }
+
     /// Returns the shortest sequence of writes that recreates these contents, for compaction: the records,
     /// the checkpoint, then the log.
     pub fn as_writes(&self) -> impl Iterator<Item = Write> {

@@ -39,8 +39,10 @@ pub struct Folder {
     lock: File,
 }
 
-const JOURNAL: &str = "journal";
-const NEXT: &str = "journal.next";
+pub(crate) const JOURNAL: &str = "journal";
+pub(crate) const MARK: &str = "journal.mark";
+pub(crate) const LOCK: &str = "lock";
+pub(crate) const NEXT: &str = "journal.next";
 const OLD: &str = "journal.old";
 
 impl Drop for Folder {
@@ -71,7 +73,7 @@ impl Folder {
         let open = |name| {
             OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join(name))
         };
-        let lock = open("lock").map_err(|error| with_context("lock", error))?;
+        let lock = open(LOCK).map_err(|error| with_context("lock", error))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => io::Error::new(
                 io::ErrorKind::WouldBlock,
@@ -80,7 +82,7 @@ impl Folder {
             TryLockError::Error(error) => with_context("lock", error),
         })?;
 
-        let mark = open("journal.mark").map_err(|error| with_context("write to", error))?;
+        let mark = open(MARK).map_err(|error| with_context("write to", error))?;
         let directory = File::open(path).map_err(|error| with_context("read", error))?;
         let mut folder =
             Folder { path: path.to_owned(), directory, journal: None, next: None, old: None, mark, lock };
@@ -124,7 +126,7 @@ impl Folder {
 
 /// Creates a directory and its parents durably. If a power failure removed one, the next start would look
 /// like a first start.
-fn create_dir_durably(path: &Path) -> io::Result<()> {
+pub(crate) fn create_dir_durably(path: &Path) -> io::Result<()> {
     let is_new = |folder: &&Path| !folder.as_os_str().is_empty() && !folder.exists();
     let new = path.ancestors().take_while(is_new).count();
     fs::create_dir_all(path)?;

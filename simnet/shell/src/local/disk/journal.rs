@@ -329,6 +329,64 @@ pub fn recover_marked(bytes: &[u8], mark: &[u8]) -> Result<(Recovered, Option<Ga
     }
 }
 
+/// The part of a journal that precedes its first damage.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct IntactPrefix {
+    /// The writes of that part, oldest first.
+    pub writes: Vec<Write>,
+    /// The length of that part, in bytes.
+    pub(crate) length: usize,
+    /// The first damage. A torn write is none.
+    pub damage: Option<Damage>,
+    /// The writes after the damage that can still be read.
+    pub later_writes: Vec<Write>,
+    /// Whether the latest checkpoint may be within the damage or after it.
+    pub may_lack_checkpoint: bool,
+}
+
+/// Splits a journal at its first damage. `mark` is its sync marker, and may be empty.
+pub(crate) fn intact_prefix(bytes: &[u8], mark: &[u8]) -> IntactPrefix {
+    let mut prefix = IntactPrefix { length: HEAD, ..IntactPrefix::default() };
+    prefix.damage = match recover_marked(bytes, mark) {
+        Ok((_, gap)) => gap.map(|gap| gap.damage),
+        Err(damage) => Some(damage),
+    };
+    let generation = match read_file_header(bytes) {
+        Ok(header) if !matches!(prefix.damage, Some(Damage::Older { .. })) => header.generation,
+        _ => return IntactPrefix { length: 0, may_lack_checkpoint: true, ..prefix },
+    };
+
+    // Only a compaction puts a checkpoint into the `B` entries, and the first generation has had none.
+    let mut has_whole_base = generation == 0;
+    let mut entries = Entries::of(bytes, generation);
+    let mut is_after_damage = false;
+    while let Some(entry) = entries.next() {
+        match entry {
+            Ok((_, writes)) if is_after_damage => prefix.later_writes.extend(writes),
+            Ok((tag, writes)) => {
+                has_whole_base |= tag != Tag::Base;
+                prefix.writes.extend(writes);
+                prefix.length = entries.at;
+            }
+            Err(InvalidEntry::Damaged(_)) if is_after_damage => {}
+            Err(InvalidEntry::Damaged(first)) => {
+                prefix.damage = Some(first);
+                is_after_damage = true;
+            }
+            Err(InvalidEntry::Last(_)) => break,
+        }
+    }
+
+    let is_base_lost = !has_whole_base && !has_checkpoint(&prefix.writes);
+    prefix.may_lack_checkpoint = is_base_lost || has_checkpoint(&prefix.later_writes);
+    prefix
+}
+
+fn has_checkpoint(writes: &[Write]) -> bool {
+    writes.iter().any(|write| matches!(write, Write::Checkpoint { .. }))
+}
+
 /// An iterator over the entries of a journal.
 pub(super) struct Entries<'a> {
     bytes: &'a [u8],
@@ -547,6 +605,31 @@ mod tests {
         // The only entry is invalid. The entry embedded in its value must not count as a later one, so this
         // is a torn write, not damage.
         assert_eq!(recover(&bytes).unwrap().writes, []);
+    }
+
+    #[test]
+    fn intact_prefix_ends_before_any_flipped_bit_or_cut() {
+        let writes = [Write::Checkpoint { state: vec![7] }, write(1), write(2)];
+        let mut good = head(1, 0);
+        let mut ends = Vec::new();
+        for (tag, write) in [Tag::Base, Tag::Writes, Tag::Writes].into_iter().zip(writes.chunks(1)) {
+            good.extend(entry(1, good.len(), tag, write));
+            ends.push(good.len());
+        }
+        let mark = mark(1, good.len());
+        assert_eq!(intact_prefix(&good, &mark).damage, None);
+
+        for offset in 0..good.len() {
+            let mut flipped = good.clone();
+            flipped[offset] ^= 1;
+            let intact = ends.iter().filter(|end| **end <= offset).count();
+            for bytes in [&flipped[..], &good[..offset]] {
+                let prefix = intact_prefix(bytes, &mark);
+                assert!(prefix.damage.is_some(), "offset {offset}");
+                assert_eq!(prefix.writes, writes[..intact], "offset {offset}");
+                assert_eq!(prefix.may_lack_checkpoint, intact == 0, "offset {offset}");
+            }
+        }
     }
 
     #[test]

@@ -66,7 +66,7 @@ pub enum StorageError {
 }
 
 /// The suggested action when the journal is unusable.
-const ADVICE: &str = "next: restore this node's own files. If they are lost, empty the directory: a replica recovers its data from its peers, \
+const ADVICE: &str = "next: restore this node's own files. If they are lost, move the directory aside and use an empty one: a replica recovers its data from its peers, \
     while a standalone server must start empty or from a backup of the whole directory. A Paxos acceptor must never \
     rejoin its cluster with an empty directory";
 

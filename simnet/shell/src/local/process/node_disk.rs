@@ -37,7 +37,7 @@ impl Disk {
         let (storage, opened) = FileStorage::open_for(Folder::take(folder)?, options.me, name, repairs)?;
         if let Some(damage) = storage.damage() {
             warn(format_args!(
-                "{shown}: the journal is damaged {damage}; the node will recover the lost entries from its peers"
+                "{shown}: the journal is damaged {damage}; the node can continue only if its peers resend its log"
             ));
         }
         if opened.torn > 0 {

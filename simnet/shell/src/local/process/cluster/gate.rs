@@ -103,6 +103,8 @@ pub(crate) struct Gate {
     listed: Vec<String>,
     /// Whether the directory has data, but no record of the program that wrote it.
     is_unidentified: bool,
+    /// Whether the stored log has a damaged entry, because of which the process may refuse to start.
+    is_damaged: bool,
     peers: BTreeMap<NodeId, Peer>,
     /// The first message ID of this incarnation, and the highest one so far.
     ids: Range<u64>,
@@ -133,6 +135,7 @@ impl Gate {
             saved: None,
             listed,
             is_unidentified: false,
+            is_damaged: false,
             ids: 0..0,
             admitted: VecDeque::new(),
             outgoing: VecDeque::new(),
@@ -156,6 +159,7 @@ impl Gate {
         // A directory in which the process has never stored anything is as good as new.
         self.saved = if contents.is_empty() { None } else { Record::read(directory)? };
         self.is_unidentified = self.saved.is_none() && !contents.is_empty();
+        self.is_damaged = contents.is_damaged();
         self.claim.has_log = contents.has_log();
 
         let all_members = self.listed.clone();
@@ -195,14 +199,20 @@ impl Gate {
             start_process()?;
             return Ok(());
         };
-        let current = if self.is_unidentified {
+        let current = if self.is_unidentified || self.is_damaged {
             let started = quietly(start_process).unwrap_or_else(|panic| resume_unwind(panic));
             started.map_err(|violation| {
                 crate::local::process::todo::exit_if_todo(&violation);
+                let reason = match violation.got.rsplit_once(", on ") {
+                    // The refusal is deliberate, so its place in the code does not matter.
+                    Some((refusal, _place)) if self.is_damaged => refusal.to_string(),
+                    _ => {
+                        format!("{}; next: if another program wrote it, use another directory", violation.got)
+                    }
+                };
                 io::Error::other(format!(
-                    "cannot start from the data directory {}: {}; next: if another program wrote it, use another directory",
-                    directory.display(),
-                    violation.got
+                    "cannot start from the data directory {}: {reason}",
+                    directory.display()
                 ))
             })?
         } else {

@@ -26,9 +26,12 @@
 
 mod gate;
 mod identity;
+mod inspection;
 mod record;
 
 pub(super) use gate::Gate;
+#[doc(hidden)]
+pub use inspection::Inspection;
 use simnet_core::NodeId;
 use simnet_core::storage::Contents;
 use simnet_core::trace::Name;

@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
-const FILE: &str = "cluster.json";
+pub(super) const FILE: &str = "cluster.json";
 /// The version of the format that this code writes, and the only one it reads.
 pub(super) const VERSION: u32 = 1;
 

@@ -1,0 +1,99 @@
+//! `raft inspect`, and the recovery of a cluster whose only survivor has a damaged journal.
+
+use crate::cluster::{Cluster, copy_directory, encoded_put, printed_last_entry, put, raft, values};
+use raft::disk::Image;
+use raft::log::{Entry, Payload, Position};
+use raft::store::Store;
+use simnet::NodeId;
+use simnet::local::folder::Folder;
+use simnet::local::storage::FileStorage;
+use simnet::storage::Write;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+fn files_in(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+/// Returns the output of `raft inspect`, or else its error. Asserts that `directory` has not changed.
+pub fn inspect(directory: &Path, copy: Option<&Path>) -> Result<String, String> {
+    let before = files_in(directory);
+    let mut command = raft();
+    command.arg("inspect").arg(directory);
+    if let Some(copy) = copy {
+        command.arg("--salvage").arg(copy);
+    }
+    let output = command.output().unwrap();
+
+    assert!(files_in(directory) == before, "{} has changed", directory.display());
+    match output.status.code() {
+        Some(0) => Ok(String::from_utf8(output.stdout).unwrap()),
+        Some(2) => Err(String::from_utf8(output.stderr).unwrap()),
+        _ => panic!("{output:?}"),
+    }
+}
+
+/// Flips a bit in the first occurrence of `bytes` in the journal of `directory`.
+fn damage(directory: &Path, bytes: &[u8]) {
+    let mut journal = fs::read(directory.join("journal")).unwrap();
+    let offset = journal.windows(bytes.len()).position(|window| window == bytes).unwrap();
+    journal[offset] ^= 1;
+    fs::write(directory.join("journal"), journal).unwrap();
+}
+
+#[test]
+fn only_survivor_keeps_the_writes_before_the_damage() {
+    let mut cluster = Cluster::start();
+    let mut client = cluster.client();
+    for key in 1..=5 {
+        put(&mut client, key);
+        cluster.wait_for_journal(0, &encoded_put(key));
+    }
+    let survivor = cluster.folder(0);
+    let while_running = raft().arg("inspect").arg(&survivor).output().unwrap();
+    assert!(String::from_utf8_lossy(&while_running.stderr).contains("is locked"), "{while_running:?}");
+    cluster.kill_all();
+    let Position { term, index } = printed_last_entry(&inspect(&survivor, None).unwrap());
+    damage(&survivor, &encoded_put(4));
+
+    cluster.run(0, &["--force-new-cluster"]);
+    let refusal = cluster.refusal(0);
+    assert!(refusal.contains("--salvage COPY") && !refusal.contains("disk.rs"), "{refusal}");
+
+    let copy = cluster.directory.path().join("copy");
+    let report = inspect(&survivor, Some(&copy)).unwrap();
+    for line in
+        ["cluster: m1 m2 m3", "checksum does not match", &format!("up to (term {term}, index {index})")]
+    {
+        assert!(report.contains(line), "{report}");
+    }
+    assert!(inspect(&survivor, Some(&copy)).unwrap_err().contains("already exists"));
+    assert!(inspect(&survivor, Some(&survivor.join("copy"))).unwrap_err().contains("inside the original"));
+
+    copy_directory(&copy, &survivor);
+    cluster.run(0, &["--force-new-cluster"]);
+    assert_eq!(values(&mut cluster.client()), ["v1", "v2", "v3"]);
+    assert_eq!(printed_last_entry(&cluster.log(0)), printed_last_entry(&report));
+}
+
+#[test]
+fn damaged_snapshot_is_not_salvaged() {
+    let parent = tempfile::tempdir().unwrap();
+    let directory = parent.path().join("m1");
+    let base = Position { term: 1, index: 8 };
+    let image = Image { last: base, bytes: b"the snapshot".to_vec() };
+    let entries = vec![Entry::<Store> { term: 2, payload: Payload::Noop }];
+    let state = postcard::to_allocvec(&(base, raft::Config::of([NodeId(0)]), &image, entries)).unwrap();
+    let (mut storage, _) = FileStorage::open(Folder::take(&directory).unwrap()).unwrap();
+    storage.commit(vec![Write::Checkpoint { state }]).unwrap();
+    drop(storage);
+    assert_eq!(printed_last_entry(&inspect(&directory, None).unwrap()), Position { term: 2, index: 9 });
+
+    damage(&directory, &image.bytes);
+
+    let copy = parent.path().join("copy");
+    assert!(inspect(&directory, Some(&copy)).unwrap_err().contains("the snapshot would be lost"));
+    assert!(!copy.exists());
+}

@@ -9,11 +9,14 @@ from cable import EmulatedLink
 from commands import run
 
 
-def enable(net: Mininet, members: set[str], links: dict[str, EmulatedLink]) -> None:
-    """Lets the hosts in `members` join groups, and keeps multicast off the links that lead to none."""
-    for name in members:
-        net[name].cmd(f"ip route add 224.0.0.0/4 dev {net[name].defaultIntf()}")
+def add_routes(net: Mininet) -> None:
+    """Lets a program on any host join a group and send to it, without naming an interface."""
+    for host in net.hosts:
+        host.cmd(f"ip route add 224.0.0.0/4 dev {host.defaultIntf()}")
 
+
+def prune(net: Mininet, members: set[str], links: dict[str, EmulatedLink]) -> None:
+    """Keeps multicast off the links that lead to none of the hosts in `members`."""
     script = ""
     for link in net.links:
         quality = link.intf1.params.get("experiment")

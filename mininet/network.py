@@ -66,8 +66,10 @@ def build(network: dict[str, Any], directory: str) -> tuple[Mininet, dict[str, c
             links["-".join(quality["ends"])] = cable.connect(link, quality, directory)
     if "routes" in network:
         reroute(net, network["routes"])
+    else:
+        multicast.add_routes(net)
     if network.get("multicast"):
-        multicast.enable(net, set(topo.host_of_node.values()), links)
+        multicast.prune(net, set(topo.host_of_node.values()), links)
     send_single_packets(net)
     wait_for_carriers()
     disable_ipv6(net)

@@ -88,6 +88,16 @@ enum Command {
 const INSTRUCTOR_COMMANDS: [&str; 10] =
     ["bugs", "check", "class", "exam", "grade", "interview", "pictures", "similar", "slides", "starter"];
 
+/// Prints why the arguments of `run` could not be parsed.
+fn refuse_run(error: &clap::Error) -> ExitCode {
+    let arguments: Vec<String> =
+        std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+    match course_run::link_defaults::check_flags(&arguments) {
+        Ok(()) => error.exit(),
+        Err(confusion) => ended(Err(confusion)),
+    }
+}
+
 /// Parses the command line and runs the subcommand.
 pub fn main() -> ExitCode {
     if let Some(status) = teach::called() {
@@ -107,7 +117,11 @@ pub fn main() -> ExitCode {
         ));
         return ExitCode::from(2);
     }
-    let cli = Cli::parse();
+    let cli = match Cli::try_parse() {
+        Ok(cli) => cli,
+        Err(error) if subcommand == "run" && error.use_stderr() => return refuse_run(&error),
+        Err(error) => error.exit(),
+    };
     #[cfg(unix)]
     if let Command::System(command) = &cli.command {
         return command.execute().unwrap_or_else(|error| ended(Err(error)));

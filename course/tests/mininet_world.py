@@ -252,6 +252,29 @@ class Multicast(Case):
                     self.assertIn(report["link_counters"][link]["bytes"], range(30_000, 45_000), link)
                 self.assertLess(report["link_counters"]["s4>s5"]["bytes"], 1_000)
 
+    PROGRAM = """
+import os, select, socket
+GROUP = "239.1.1.1"
+udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.bind(("", 5000))
+udp.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton(GROUP) + bytes(4))
+udp.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 0)
+while not select.select([udp], [], [], 0.1)[0]:
+    udp.sendto(os.environ["IP"].encode(), (GROUP, 5000))
+claimed, (sender, _) = udp.recvfrom(100)
+udp.sendto(os.environ["IP"].encode(), (GROUP, 5000))
+assert claimed.decode() == sender, (claimed, sender)
+"""
+
+    def test_the_programs_of_a_system_reach_each_other_through_a_group(self) -> None:
+        self.write("member.py", self.PROGRAM)
+        nodes = '[[nodes]]\nname = "m"\ncount = 2\nclient = true\nrun = "python3 member.py"'
+        system = self.write("group.toml", nodes)
+        for key in ("", "multicast = true"):
+            with self.subTest(key):
+                file = self.write("experiment.toml", f'[topology]\nkind = "linear"\n{key}')
+                self.execute(PROGRAMS / "course", "run", system, "--on", "mininet", "--experiment", file)
+
     def test_a_partition_stops_multicast(self) -> None:
         fault = '[[faults]]\nfault = "isolate"\nnode = "r2"\nat = "0ms"'
         report = self.report("mcast", "mininet", f'limit = "2s"\n{self.EXPERIMENT}\n{fault}', status=3)

@@ -5,6 +5,7 @@ pub mod cargo;
 pub mod kubernetes;
 pub mod lab;
 pub mod limits;
+pub mod link_defaults;
 pub mod links;
 pub mod measures;
 pub mod network;

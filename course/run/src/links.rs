@@ -6,6 +6,10 @@ use simnet::lab::links::{COUNTERS_KEY, LinkCounts};
 use simnet::lab::result::outcome::Outcome;
 use simnet::lab::result::table;
 
+/// Why a run has no link counters.
+pub const NOT_COUNTED: &str =
+    "links are counted only in sim and mininet, on a topology of at most 1,000 links";
+
 /// Returns the link counters in the JSON report `line`, which has none if the run had no links.
 pub fn counts(line: &str) -> Result<LinkCounts> {
     let mut report: Value = serde_json::from_str(line)?;
@@ -17,7 +21,7 @@ pub fn counts(line: &str) -> Result<LinkCounts> {
 /// Formats the tables of `--links`.
 pub fn tables(outcome: &Outcome, counts: &LinkCounts) -> String {
     if counts.is_empty() {
-        return messages_table(outcome);
+        return format!("{}\n{NOT_COUNTED}\n", messages_table(outcome));
     }
     let mut links = table::with_header(&["link", ">bytes", ">drops"]);
     for (name, count) in counts {

@@ -377,6 +377,7 @@ fn means_never(bound: &Bound) -> bool {
 fn show(measured: &Measured) -> String {
     match measured.number {
         UNREACHED if measured.unit == Unit::Decimal => "undefined".to_owned(),
+        UNREACHED if is_counter(&measured.name) => "missing".to_owned(),
         UNREACHED => "not reached".to_owned(),
         number => measured.unit.show(number),
     }
@@ -472,6 +473,9 @@ pub fn find(measures: &[Measured], table: &str, name: &str) -> Result<Measured> 
     }
     let names: Vec<&str> = measures.iter().map(|measured| &*measured.name).collect();
     let (counters, mut listed): (Vec<&str>, Vec<&str>) = names.iter().partition(|name| is_counter(name));
+    if is_counter(name) && counters.is_empty() {
+        bail!("{table} names `{name}`, but {}", crate::links::NOT_COUNTED);
+    }
     if let [bytes, drops, ..] = counters[..] {
         listed.extend([bytes, drops, "and likewise for each link and direction"]);
     }

@@ -14,6 +14,7 @@ use simnet::text::warn;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
+use std::sync::OnceLock;
 
 /// The environment variable that configures glibc's allocator.
 const GLIBC_TUNABLES: &str = "GLIBC_TUNABLES";
@@ -48,7 +49,7 @@ pub struct Run<'a> {
     pub time_series: bool,
     /// Where to write the log of operations, relative to the current directory.
     pub operations: Option<&'a Path>,
-    /// Whether the run is a part of a study, in which a fault without an effect is only a note.
+    /// Whether the run is treated as a part of a study, in which a fault without an effect is only a note.
     pub is_in_study: bool,
     /// Whether to capture the binary's stderr. It is returned if the run produces no report.
     pub quiet: bool,
@@ -112,7 +113,12 @@ impl Run<'_> {
             command.arg("--logs").arg(self.create_directory(workspace, subject)?);
         } else if let Some(trace) = self.trace {
             files::prepare_output_path(&workspace.root.join(trace))?;
-            command.arg("--trace").arg(trace).envs(workspace.commit_variable());
+            // Git examines the whole checkout, which takes longer than a short run.
+            static COMMIT: OnceLock<Option<(&str, String)>> = OnceLock::new();
+            command
+                .arg("--trace")
+                .arg(trace)
+                .envs(COMMIT.get_or_init(|| workspace.commit_variable()).clone());
         }
         // Pass this process's ID, so that the lab's binary can exit when `cargo course` dies.
         command.env("COURSE_TOOL", std::process::id().to_string());

@@ -1,5 +1,6 @@
 //! `cargo course run`, which runs a lab's binary in one world and displays the run.
 
+use crate::link_defaults::LinkDefaults;
 use crate::picture::{self, Size};
 use crate::program::{Ended, Profile, Run};
 use crate::shape::Shape;
@@ -18,6 +19,7 @@ use simnet::local::kubernetes::Resources;
 use simnet::page::Explained;
 use simnet::report::USAGE_ERROR;
 use simnet::text::{quoted, warn};
+use simnet::topology::Topology;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Output;
 use tempfile::NamedTempFile;
@@ -47,6 +49,10 @@ pub struct Args {
     /// `tree,depth=2,fanout=4`. Repeat the flag to compare shapes
     #[arg(long, value_name = "SHAPE")]
     pub topo: Vec<Shape>,
+    /// Set the defaults of the topology's links, as for `mn --link`: `tc,bw=10,delay=5ms,jitter=1ms,loss=1`, with
+    /// `bw` in Mbit/s and `loss` in percent
+    #[arg(long, value_name = "tc,NAME=VALUE,…")]
+    pub link: Option<LinkDefaults>,
     /// The seed, decimal or 0x… [default: the experiment's, or else 7]
     #[arg(long, value_name = "SEED", value_parser = seed::parse, allow_hyphen_values = true)]
     pub seed: Option<u64>,
@@ -101,6 +107,20 @@ impl Args {
         self.page.is_some() || self.svg.is_some() || self.links
     }
 
+    /// Returns whether `--topo` or `--link` is given.
+    fn changes_topology(&self) -> bool {
+        !self.topo.is_empty() || self.link.is_some()
+    }
+
+    /// Formats `--topo` and `--link` for a command line, each after a space.
+    fn topology_flags(&self) -> String {
+        let mut flags: String = self.topo.iter().map(|shape| format!(" --topo {shape}")).collect();
+        if let Some(link) = &self.link {
+            flags += &format!(" --link {link}");
+        }
+        flags
+    }
+
     /// Returns the files that the flags ask for.
     pub fn output_files(&self) -> impl Iterator<Item = &Path> {
         let study::Flags { csv, plot, cdf, timeline, .. } = &self.study;
@@ -116,7 +136,7 @@ impl Args {
             || self.study.is_requested()
             || self.study.timeline.is_some()
             || self.points.is_some()
-            || !self.topo.is_empty()
+            || self.changes_topology()
             || draws
             || self.size.is_requested()
             || self.profile == Profile::Release
@@ -190,19 +210,26 @@ impl<'a> Request<'a> {
         compare.is_some() || study.is_requested() || topo.len() > 1 || !self.claims.measure.sweep.is_empty()
     }
 
-    /// Returns the keys of the experiment file, with the shape of `--topo` if there is exactly one.
+    /// Returns the keys of the experiment file, with `--link`, and with the shape of `--topo` if there is exactly one.
     pub fn experiment(&self) -> Result<Map<String, Value>> {
         let mut keys = self.file.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
         if let [shape] = &self.args.topo[..] {
             shape.apply(&mut keys)?;
         }
+        if let Some(link) = &self.args.link {
+            link.apply(&mut keys)?;
+        }
         Ok(keys)
     }
 
-    /// Writes the experiment of a single run with `--topo` to a temporary file. Returns `None` without that flag.
-    fn reshaped_file(&self, program: &Path) -> Result<Option<NamedTempFile>> {
-        let [shape] = &self.args.topo[..] else { return Ok(None) };
+    /// Writes the experiment of a single run with `--topo` or `--link` to a temporary file, and adds the warnings
+    /// about those flags to `notes`. Returns `None` without them.
+    fn reshaped_file(&self, program: &Path, notes: &mut Vec<String>) -> Result<Option<NamedTempFile>> {
+        if !self.args.changes_topology() {
+            return Ok(None);
+        }
         let keys = self.experiment()?;
+        let flags = self.args.topology_flags();
 
         // An error of the run itself would name the temporary file, and no line of the user's.
         if let Some(file) = self.file.as_deref().filter(|file| file.is_file()) {
@@ -210,15 +237,27 @@ impl<'a> Request<'a> {
             let Ok(NodeList { nodes, .. }) = serde_json::from_slice(&listed.stdout) else {
                 bail!("{}", String::from_utf8_lossy(&listed.stderr).trim().trim_start_matches("error: "));
             };
-            let topology = serde_json::from_value(keys["topology"].clone())?;
+            let topology: Topology = serde_json::from_value(keys["topology"].clone())?;
+            let entries = topology.links.clone();
             let placement = keys.get("placement").cloned().map(serde_json::from_value).transpose()?;
-            experiment::place(topology, placement, nodes.iter().map(|node| &node.name), self.seed)
-                .map_err(|error| anyhow!("{} with --topo {shape}: {error}", self.workspace.shown(file)))?;
+            let placed =
+                experiment::place(Some(topology), placement, nodes.iter().map(|node| &node.name), self.seed)
+                    .map_err(|error| anyhow!("{} with{flags}: {error}", self.workspace.shown(file)))?;
+            if let (Some(link), Some(placed)) = (&self.args.link, placed)
+                && world(self.args, self.subject.as_ref()).has_links()
+            {
+                notes.extend(link.warnings(&entries, placed.graph()));
+            }
         }
 
         let copy = tempfile::Builder::new().prefix("experiment-with-topo-").suffix(".json").tempfile()?;
         std::fs::write(&copy, serde_json::to_string(&keys)?)?;
         Ok(Some(copy))
+    }
+
+    /// Returns whether the run uses a lab's default experiment on a network for which its faults were not written.
+    fn moves_default_faults(&self) -> bool {
+        self.args.changes_topology() && self.args.experiment.is_none() && self.file.is_some()
     }
 }
 
@@ -281,7 +320,8 @@ pub fn once(
     let transport = args.transport.as_deref();
     let trace = files::reserve(&workspace.root, &path(subject, world, transport, seed, "jsonl"))?;
     let trace_path = workspace.root.join(&*trace);
-    let reshaped = request.reshaped_file(&program)?;
+    let mut notes = Vec::from_iter(note_on_runs(&request.claims));
+    let reshaped = request.reshaped_file(&program, &mut notes)?;
     let experiment = reshaped.as_ref().map(NamedTempFile::path).or(file.as_deref());
     let time_series = args.study.timeline.is_some();
     let kubernetes = kubernetes::prepare(args, workspace, subject, &[world])?;
@@ -295,7 +335,7 @@ pub fn once(
         trace: Some(&trace),
         time_series,
         operations,
-        is_in_study: false,
+        is_in_study: request.moves_default_faults(),
         quiet: false,
     };
     let (status, mut line) = match run.of(workspace, subject, &program)? {
@@ -303,8 +343,8 @@ pub fn once(
         Ended::Refused { status, .. } => return Ok(status),
     };
     let mut outcome = outcome::parse(&line)?;
-    if let Some(note) = note_on_runs(&request.claims) {
-        outcome.notes.push(note);
+    if !notes.is_empty() {
+        outcome.notes.extend(notes);
         let mut report: Map<String, Value> = serde_json::from_str(&line)?;
         report.insert("notes".to_owned(), outcome.notes.clone().into());
         line = serde_json::to_string(&report)?;
@@ -460,13 +500,11 @@ fn next_steps(request: &Request, outcome: &Outcome, status: u8, trace: Option<&P
     if let Some(experiment) = &args.experiment {
         run += &format!(" --experiment {}", quoted(experiment));
     }
-    for shape in &args.topo {
-        run += &format!(" --topo {shape}");
-    }
+    run += &args.topology_flags();
     text += &format!("try another seed: {run} --seed {}\n", outcome.seed.wrapping_add(1));
     let is_small = outcome.nodes.len() <= MAX_SUGGESTED_PROCESSES && outcome.virtual_us <= MAX_SUGGESTED_US;
     // The local world has no links, so it would ignore the shape.
-    let real_world = if args.topo.is_empty() { WorldKind::Local } else { WorldKind::Mininet };
+    let real_world = if args.changes_topology() { WorldKind::Mininet } else { WorldKind::Local };
     if is_small && subject.worlds().contains(&real_world) {
         text += &format!("try real processes: {run} --on {real_world}\n");
     }
@@ -484,9 +522,7 @@ fn command(args: &Args, subject: &dyn Subject, outcome: &Outcome) -> String {
     if let Some(experiment) = &args.experiment {
         command.push_str(&format!(" --experiment {}", quoted(experiment)));
     }
-    for shape in &args.topo {
-        command.push_str(&format!(" --topo {shape}"));
-    }
+    command.push_str(&args.topology_flags());
     if let Some(image) = &args.image {
         command.push_str(&format!(" --image {}", quoted(image)));
     }

@@ -1,7 +1,9 @@
 //! The **shape** of a topology in the syntax of `mn --topo`, such as `tree,depth=2,fanout=4`.
 
+use crate::sweep;
 use anyhow::{Context, Result, bail};
 use serde_json::{Map, Value};
+use simnet::text::quoted;
 use simnet::topology::Topology;
 use std::fmt;
 use std::str::FromStr;
@@ -28,6 +30,18 @@ impl Shape {
     /// Returns whether the shape has one host for each node, because it gives no number.
     pub fn has_host_per_node(&self) -> bool {
         self.keys["kind"] != "tree" && !self.keys.contains_key("hosts")
+    }
+
+    /// Returns the shape that the `parameters` of a saved run describe, if it is one of Mininet's.
+    pub fn of_parameters(parameters: &[(String, String)]) -> Option<Self> {
+        let mut text = sweep::value(parameters, "topology.kind").to_owned();
+        for (key, prefix) in [("hosts", ""), ("depth", "depth="), ("fanout", "fanout=")] {
+            let number = sweep::value(parameters, &format!("topology.{key}"));
+            if !number.is_empty() {
+                text += &format!(",{prefix}{number}");
+            }
+        }
+        text.parse().ok()
     }
 
     /// Replaces the shape of the topology in `experiment`, and keeps its other keys.
@@ -86,7 +100,7 @@ impl Shape {
             "single" | "linear" => &["hosts"],
             // This is the order of the positional arguments in `mn`.
             "tree" => &["depth", "fanout"],
-            _ => return Err(wrong()),
+            _ => return Err(format!("{}; next: {}", wrong(), import_advice(text))),
         };
 
         let mut keys = Map::from_iter([("kind".to_owned(), kind.into())]);
@@ -108,6 +122,16 @@ impl Shape {
         topology.graph(1)?;
         Ok(Shape { text: text.to_owned(), keys })
     }
+}
+
+/// Says how to use the network `text`, which is a file or another of Mininet's topologies.
+fn import_advice(text: &str) -> String {
+    if text.contains(['.', '/']) && !text.contains(',') {
+        return format!("convert a file with cargo course topo --import {} LAB", quoted(text));
+    }
+    format!(
+        "define any other shape in Python, and convert it with cargo course topo --import FILE.py --topo {text} LAB"
+    )
 }
 
 impl fmt::Display for Shape {

@@ -90,7 +90,7 @@ impl FromStr for Sweep {
 }
 
 impl Sweep {
-    /// Returns the sweep that several `--topo` flags stand for.
+    /// Returns the sweep that the `--topo` flags stand for.
     pub fn of_shapes(shapes: &[Shape]) -> Result<Self> {
         for (index, shape) in shapes.iter().enumerate() {
             if let Some(earlier) = shapes[..index].iter().find(|earlier| earlier.keys == shape.keys) {
@@ -102,7 +102,7 @@ impl Sweep {
     }
 
     /// Returns whether the values are the shapes of `--topo`.
-    fn has_shapes(&self) -> bool {
+    pub fn has_shapes(&self) -> bool {
         self.key == TOPOLOGY && !is_table(&self.values[0])
     }
 

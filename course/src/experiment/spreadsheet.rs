@@ -1,4 +1,4 @@
-//! Reads CSV text in the dialects that spreadsheets and pandas save.
+//! Reads and writes CSV text in the dialects that spreadsheets and pandas save.
 
 use anyhow::{Result, bail};
 
@@ -30,8 +30,8 @@ impl Record {
     }
 }
 
-/// Splits `text` into records. A cell with a wrong quotation mark ends on its own line, so that the other rows stay
-/// intact and a caller can try several separators. It must then call [`Record::check_quotes`].
+/// Splits `text` into records. A cell whose quotation mark is never closed ends on its own line, so that the other rows stay
+/// intact and a caller can try several separators. For new input, it must then call [`Record::check_quotes`].
 pub fn records(text: &str, separator: char) -> Vec<Record> {
     let mut records = Vec::new();
     let mut rest = text;
@@ -88,7 +88,8 @@ fn read_cell(text: &str, separator: char) -> Result<(String, usize), usize> {
         if text[position..end].trim().is_empty() {
             return Ok((contents.replace("\"\"", "\""), end));
         }
-        if !contents.contains('\n') {
+        // A quotation mark at the start of a later row's cell does not close this one.
+        if !contents.contains('\n') || !contents.ends_with([separator, '\n', ' ']) {
             return Err(end);
         }
         break;
@@ -99,27 +100,42 @@ fn read_cell(text: &str, separator: char) -> Result<(String, usize), usize> {
 /// Splits `text` into rows of cells. The separator may be a comma, a semicolon or a tab. Empty rows, comment lines
 /// and empty cells at the end of a row are dropped.
 pub fn rows(text: &str) -> Result<Vec<Vec<String>>> {
+    let records = filled_records(text);
+    records.iter().try_for_each(Record::check_quotes)?;
+    Ok(records.into_iter().map(|record| record.cells).collect())
+}
+
+/// Like [`rows`], for a file that the tool has saved. A cell with a wrong quotation mark is taken as it was typed.
+pub fn saved_rows(text: &str) -> Vec<Vec<String>> {
+    filled_records(text).into_iter().map(|record| record.cells).collect()
+}
+
+/// Formats a cell so that it is read as exactly `text`, even if that is a formula.
+pub fn quoted(text: &str) -> String {
+    if text.contains([',', '"', '\n', '\r']) {
+        format!("\"{}\"", text.replace('"', "\"\""))
+    } else {
+        text.to_owned()
+    }
+}
+
+fn filled_records(text: &str) -> Vec<Record> {
     // Excel accepts a first line such as `sep=;`.
     let text = match text.find('\n') {
         Some(end) if text.starts_with("sep=") => &text[end..],
         _ => text,
     };
 
-    let mut rows = Vec::new();
-    for record in records(text, guess_separator(text).into()) {
-        if record.cells[0].starts_with('#') {
-            continue;
+    let mut filled = Vec::new();
+    for mut record in records(text, guess_separator(text).into()) {
+        while record.cells.last().is_some_and(|cell| cell.trim().is_empty()) {
+            record.cells.pop();
         }
-        record.check_quotes()?;
-        let mut row = record.cells;
-        while row.last().is_some_and(|cell| cell.trim().is_empty()) {
-            row.pop();
-        }
-        if !row.is_empty() {
-            rows.push(row);
+        if record.cells.first().is_some_and(|cell| !cell.starts_with('#')) {
+            filled.push(record);
         }
     }
-    Ok(rows)
+    filled
 }
 
 /// Returns the separator that occurs most often in the first row, outside quotes.

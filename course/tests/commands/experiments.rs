@@ -836,3 +836,16 @@ fn violation_is_stated_once_also_in_a_resumed_study() {
         assert_eq!(result.stderr.matches("rule broken: agreement").count(), replays, "{}", result.stderr);
     }
 }
+
+#[test]
+fn study_does_not_ask_git_for_each_run() {
+    let Course { course, program } = Course::new();
+    let trace = course.path("git-trace");
+    course.commit();
+
+    let mut study = crate::fixture::command(course.root(), &["run", "01", "--runs", "10"]);
+    crate::fixture::output_of(study.env("COURSE_PROGRAM", program).env("GIT_TRACE", &trace)).expect(0, &[]);
+
+    let calls = course.read("git-trace").matches("git describe").count();
+    assert!((1..=2).contains(&calls), "git describe has run {calls} times");
+}

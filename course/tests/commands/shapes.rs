@@ -1,4 +1,4 @@
-//! Tests `run --topo` with the simulation of the real lab 01.
+//! Tests `run --topo` and `--link` with the simulations of the real labs 01 and 07.
 
 use crate::fixture::{self, CommandOutput};
 use serde_json::Value;
@@ -13,7 +13,8 @@ const FIGURE: &str = "01-zmq/experiments/shapes.svg";
 fn course(line: &str, more: &[&str]) -> CommandOutput {
     let arguments: Vec<&str> = line.split_whitespace().chain(more.iter().copied()).collect();
     let mut command = fixture::command(Path::new(ROOT), &arguments);
-    fixture::output_of(command.env("COURSE_PROGRAM", simnet::test_kit::cargo_build(&["-p", "lab-zmq"])))
+    let package = if arguments[1] == "07" { "lab-paxos" } else { "lab-zmq" };
+    fixture::output_of(command.env("COURSE_PROGRAM", simnet::test_kit::cargo_build(&["-p", package])))
 }
 
 fn report(line: &str, more: &[&str]) -> Value {
@@ -73,9 +74,100 @@ fn real_processes_are_suggested_in_a_world_that_has_the_shape() {
 fn shared_hosts_and_ideal_links_are_stated_once() {
     let output = course("run 01 --topo single --topo tree --sweep roles.subscribers=1,2", &[]);
 
-    output.expect(
-        0,
-        &["in 2 of 4 runs (topology=tree): some nodes share a host", "--sweep topology.delay=2ms"],
-    );
+    output.expect(0, &["in 2 of 4 runs (topology=tree): some nodes share a host", "--link tc,delay=2ms"]);
     assert_eq!(["share a host", "no link has"].map(|note| output.stdout.matches(note).count()), [1, 1]);
+}
+
+#[test]
+fn link_sets_the_defaults_and_single_links_keep_their_values() {
+    let file = tempfile::NamedTempFile::with_suffix(".toml").unwrap();
+    let path = file.path().to_str().unwrap();
+    let experiment = fs::read_to_string(Path::new(ROOT).join(EXPERIMENT)).unwrap();
+    fs::write(path, experiment + "[[topology.links]]\nlink = 'h2-s1'\ndelay = '1ms'\n").unwrap();
+
+    let single = report("run 01 --link tc,delay=5ms --experiment", &[path]);
+    let study = report("run 01 --link tc,delay=5ms --runs 1 --experiment", &[path]);
+
+    assert_eq!(single["times"]["latencies"]["Received latency"]["p50_us"], 1_000 + 5_000);
+    assert_eq!(study["points"][0]["measures"]["Received latency"]["median"], 1_000 + 5_000);
+    assert!(single["notes"][0].as_str().unwrap().contains("their own delay, such as h2-s1"));
+    assert_eq!(single["notes"][0], study["notes"][0]["text"]);
+}
+
+#[test]
+fn wrong_guesses_get_the_right_spelling() {
+    for (flags, advice) in [
+        ("--link", "use --links"),
+        ("--link --json", "use --links"),
+        ("--links tc,bw=10", "use --link tc,"),
+        ("--links=tc", "use --link tc,"),
+        ("--link tc,bw=1 --sweep topology.rate=2mbit", "would replace --link"),
+        ("--topo my.py", "topo --import my.py"),
+        ("--topo Abilene.graphml", "topo --import Abilene.graphml"),
+        ("--topo torus,3,3", "topo --import FILE.py --topo torus,3,3"),
+    ] {
+        let output = course(&format!("run 07 {flags}"), &[]);
+        assert!(output.expect(2, &[]).stderr.contains(advice), "{flags}: {}", output.stderr);
+    }
+    let output = course("run 07 --on mininet --exec", &["a1 true"]);
+    assert!(output.expect(2, &[]).stderr.contains("write `h3`"), "{}", output.stderr);
+}
+
+#[test]
+fn idle_fault_fails_only_an_experiment_that_the_user_names() {
+    let named = ["--experiment", "07-paxos/experiments/default.toml"];
+    course("run 07 --topo linear --seed 3 --json", &[]).expect(0, &["had no effect"]);
+    course("run 07 --topo linear --seed 3 --json", &named).expect(1, &["no effect from"]);
+
+    let out = tempfile::tempdir().unwrap();
+    for (flags, has_faults) in [(&[][..], false), (&named[..], true)] {
+        course("topo 07 --out", &[&[out.path().to_str().unwrap()], flags].concat()).expect(0, &[]);
+        let written = fs::read_to_string(out.path().join("experiment.toml")).unwrap();
+        assert_eq!(written.contains("[[faults]]"), has_faults, "{written}");
+    }
+}
+
+#[test]
+fn counter_of_an_absent_or_uncounted_link_is_missing() {
+    let report =
+        report("run 01 --topo single --topo tree,2,3 --topo single,1001 --measure", &["h1>s1 bytes"]);
+
+    let has_counter = [0, 1, 2].map(|point| report["points"][point]["measures"].get("h1>s1 bytes").is_some());
+    assert_eq!(has_counter, [true, false, false]);
+    let notes = report["notes"].to_string();
+    assert!(notes.contains("has no such link") && notes.contains("at most 1,000 links"), "{notes}");
+}
+
+#[test]
+fn resumed_study_tags_all_points_with_their_shape() {
+    let folder = tempfile::tempdir().unwrap();
+    let [csv, points] = ["runs.csv", "points.lp"].map(|name| folder.path().join(name).display().to_string());
+    let files = ["--csv", &csv, "--points", &points];
+    let first = report("run 07 --topo linear", &files);
+    assert_eq!(first["points"][0]["parameters"]["topology"], "linear");
+    // An earlier release wrote no tag for a single shape.
+    let tagged = fs::read_to_string(&points).unwrap();
+    fs::write(&points, tagged.replace(",topology=linear", "")).unwrap();
+
+    let output = course("run 07 --topo linear --topo single", &files);
+
+    assert!(output.expect(0, &[]).stderr.contains("1 of 2 runs are already"), "{}", output.stderr);
+    let resumed = fs::read_to_string(&points).unwrap();
+    assert_eq!(resumed.matches(",topology=linear,").count(), tagged.lines().count());
+    assert!(resumed.contains(",topology=single,"), "{resumed}");
+}
+
+#[test]
+fn neighbouring_labels_of_six_shapes_are_in_different_rows() {
+    let plot = tempfile::NamedTempFile::with_suffix(".svg").unwrap();
+    let shapes: String = (2..8).map(|fanout| format!(" --topo tree,depth=2,fanout={fanout}")).collect();
+
+    course(&format!("run 01{shapes} --plot"), &[plot.path().to_str().unwrap()]).expect(0, &[]);
+
+    let svg = fs::read_to_string(&plot).unwrap();
+    let svg = roxmltree::Document::parse(&svg).unwrap();
+    let labels =
+        svg.descendants().filter(|node| node.text().is_some_and(|text| text.trim().starts_with("tree,")));
+    let rows: Vec<&str> = labels.filter_map(|label| label.attribute("y")).collect();
+    assert!(rows.len() == 6 && rows.windows(2).all(|pair| pair[0] != pair[1]), "{rows:?}");
 }

@@ -1,7 +1,7 @@
 //! Chart axes: scales, ticks and tick labels.
 
-use crate::names::abbreviate;
-use crate::{LOG_SCALE_RATIO, MAX_MAGNITUDE};
+use crate::names::{abbreviate, width};
+use crate::{CHAR_WIDTH, LOG_SCALE_RATIO, MAX_MAGNITUDE};
 use plotters::coord::ranged1d::{KeyPointHint, NoDefaultFormatting, Ranged, ValueFormatter};
 use std::ops::Range;
 
@@ -17,7 +17,7 @@ pub struct Axis {
     pub to: f64,
     pub(crate) ticks: Vec<f64>,
     /// A label for each tick, or empty if the ticks are formatted as numbers.
-    labels: Vec<String>,
+    pub(crate) labels: Vec<String>,
     scale: Scale,
     pub(crate) title: String,
 }
@@ -26,6 +26,8 @@ pub struct Axis {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Scale {
     Linear,
+    /// Each whole number is a category with a name.
+    Categorical,
     /// Powers of 10 are evenly spaced.
     Logarithmic,
     /// A symmetric log scale: logarithmic on both sides of 0, and linear for magnitudes below about this
@@ -36,7 +38,7 @@ enum Scale {
 impl Scale {
     fn position(self, value: f64) -> f64 {
         match self {
-            Scale::Linear => value,
+            Scale::Linear | Scale::Categorical => value,
             Scale::Logarithmic => value.log10(),
             Scale::SymmetricLog(small) => (value / small).asinh(),
         }
@@ -95,7 +97,25 @@ impl Axis {
     pub fn categorical(labels: &[String], title: String) -> Self {
         let ticks: Vec<f64> = (0..labels.len()).map(|index| index as f64).collect();
         let labels = labels.iter().map(|label| abbreviate(label)).collect();
-        Axis { from: -0.5, to: ticks.len().max(1) as f64 - 0.5, ticks, labels, scale: Scale::Linear, title }
+        Axis {
+            from: -0.5,
+            to: ticks.len().max(1) as f64 - 0.5,
+            ticks,
+            labels,
+            scale: Scale::Categorical,
+            title,
+        }
+    }
+
+    /// Returns the number of rows over which the labels of categories must alternate, so that they do not overlap on
+    /// an axis of `length` pixels.
+    pub(crate) fn label_rows(&self, length: i32) -> i32 {
+        if self.scale != Scale::Categorical {
+            return 1;
+        }
+        let widest = self.labels.iter().map(|label| width(label) * CHAR_WIDTH).max().unwrap_or(0);
+        let rows = (widest * self.labels.len()).div_ceil(length.max(1) as usize);
+        rows.min(self.labels.len()).max(1) as i32
     }
 
     /// Creates a linear axis with ticks only at `values`, such as the parameter values of an experiment.

@@ -23,6 +23,7 @@ pub use deprecated::*;
 pub use names::abbreviate;
 
 use names::{width, xml_safe};
+use plotters::coord::ranged1d::ValueFormatter;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use std::ops::Range;
@@ -47,6 +48,8 @@ const LEGEND_SAMPLE_WIDTH: i32 = 44;
 const DOT_RADIUS: i32 = 3;
 /// Half the width of an error bar's cap, in pixels.
 const CAP_HALF_WIDTH: i32 = 4;
+/// The width of the labels and the title of the y-axis, in pixels.
+const Y_LABELS_WIDTH: i32 = 72;
 /// The margin around the plot area, in pixels.
 const MARGIN: i32 = 16;
 
@@ -127,10 +130,6 @@ impl Chart {
         span_name: &str,
     ) -> Result<(), DrawingAreaErrorKind<std::io::Error>> {
         let Chart { title, across, up, lines, left_out, notes } = self;
-        let footer_height = LINE_HEIGHT * i32::try_from(notes.len()).unwrap_or_default();
-        let canvas =
-            SVGBackend::with_string(svg, (SIZE.0, SIZE.1 + footer_height as u32)).into_drawing_area();
-        canvas.fill(&BACKGROUND)?;
         let font = |size: i32| ("sans-serif", size).into_font().color(&FOREGROUND);
 
         let more = if *left_out > 0 { Some(format!("{left_out} more not shown")) } else { None };
@@ -139,14 +138,21 @@ impl Chart {
         let characters = characters.unwrap_or_default().max(width(span_name));
         let legend_width =
             if characters == 0 { 0 } else { LEGEND_SAMPLE_WIDTH + (characters * CHAR_WIDTH) as i32 + MARGIN };
-        let (above, footer) = canvas.split_vertically(SIZE.1 as i32);
+        let label_rows = across.label_rows(SIZE.0 as i32 - legend_width - Y_LABELS_WIDTH - 2 * MARGIN);
+        let extra_height = (label_rows - 1) * LINE_HEIGHT;
+
+        let footer_height = LINE_HEIGHT * i32::try_from(notes.len()).unwrap_or_default();
+        let canvas = SVGBackend::with_string(svg, (SIZE.0, SIZE.1 + (extra_height + footer_height) as u32))
+            .into_drawing_area();
+        canvas.fill(&BACKGROUND)?;
+        let (above, footer) = canvas.split_vertically(SIZE.1 as i32 + extra_height);
         let (area, legend) = above.split_horizontally(SIZE.0 as i32 - legend_width);
 
         let mut chart = ChartBuilder::on(&area)
             .caption(xml_safe(title), font(20))
             .margin(MARGIN)
-            .x_label_area_size(44)
-            .y_label_area_size(72)
+            .x_label_area_size(44 + extra_height)
+            .y_label_area_size(Y_LABELS_WIDTH)
             .build_cartesian_2d(across.clone(), up.clone())?;
         chart
             .configure_mesh()
@@ -155,9 +161,18 @@ impl Chart {
             .axis_style(FOREGROUND)
             .label_style(font(14))
             .axis_desc_style(font(15))
+            .x_label_formatter(&|x| if label_rows == 1 { across.format_ext(x) } else { String::new() })
             .x_desc(xml_safe(&across.title))
             .y_desc(xml_safe(&up.title))
             .draw()?;
+        if label_rows > 1 {
+            for (label, index) in across.labels.iter().zip(0..) {
+                let (x, axis_y) = chart.backend_coord(&(f64::from(index), up.from));
+                let x = x.min(SIZE.0 as i32 - (width(label) * CHAR_WIDTH / 2) as i32);
+                let y = axis_y + LINE_HEIGHT / 2 + index % label_rows * LINE_HEIGHT;
+                canvas.draw(&Text::new(&**label, (x, y), font(14).pos(Pos::new(HPos::Center, VPos::Top))))?;
+            }
+        }
         let shade = SHADE.mix(SHADE_OPACITY).filled();
         chart.draw_series(
             spans.iter().map(|span| Rectangle::new([(span.start, up.to), (span.end, up.from)], shade)),

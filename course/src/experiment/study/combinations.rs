@@ -2,6 +2,7 @@
 //! each.
 
 use super::placement;
+use super::table::Row;
 use crate::experiment::nodes;
 use anyhow::{Result, bail};
 use course_run::run::{self, Request};
@@ -46,12 +47,13 @@ pub fn all(
     program: &Path,
     sweeps: &[Sweep],
     measure: &Measure,
+    saved: &[Row],
     folder: &Path,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Combination>> {
     let Request { args, subject, file, .. } = request;
     let subject = subject.as_ref();
-    let mut base = base(request, sweeps, notes)?;
+    let mut base = base(request, sweeps, saved, notes)?;
     if measure.warmup.0 > 0 {
         sweep::set(&mut base, "measure.warmup", &measure.warmup.to_string(), true)?;
     }
@@ -102,7 +104,7 @@ pub fn all(
     {
         unswept_nodes = node_names(nodes.as_ref());
     }
-    notes.extend(placement::prepare(&combinations, &unswept_nodes)?);
+    notes.extend(placement::prepare(&combinations, &unswept_nodes, args.link.as_ref())?);
     Ok(combinations)
 }
 
@@ -175,15 +177,21 @@ fn is_experiment_key(key: &str) -> bool {
 /// Returns the base experiment, to which each combination's swept values are then applied.
 ///
 /// The faults in a lab's default experiment refer to specific nodes and times. With other nodes or links they
-/// would be rejected or have no effect, so a sweep drops them.
-fn base(request: &Request, sweeps: &[Sweep], notes: &mut Vec<String>) -> Result<Experiment> {
+/// would be rejected or have no effect, so a sweep drops them. So do several shapes, but a study that is resumed
+/// with more or fewer shapes follows its `saved` rows.
+fn base(request: &Request, sweeps: &[Sweep], saved: &[Row], notes: &mut Vec<String>) -> Result<Experiment> {
     let Request { args, file, .. } = request;
     let mut base = request.experiment()?;
     base.retain(|key, _| !["seed", "measure", "hold"].contains(&key.as_str()));
     let Some(file) = file else { return Ok(base) };
 
-    let varies_keys =
-        args.topo.len() > 1 || args.study.sweep.iter().any(|sweep| is_experiment_key(&sweep.key));
+    let varies_shape = match saved.first() {
+        Some(row) if !args.topo.is_empty() => {
+            !row.parameters.iter().any(|(key, _)| key.starts_with("faults"))
+        }
+        _ => args.topo.len() > 1,
+    };
+    let varies_keys = varies_shape || args.study.sweep.iter().any(|sweep| is_experiment_key(&sweep.key));
     let drops_faults = args.experiment.is_none()
         && varies_keys
         && !sweeps.iter().any(|sweep| sweep.key.starts_with("faults"));

@@ -42,7 +42,7 @@ use std::fs;
 use std::io::stderr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use table::{FINISHED, Index, Row, UNKNOWN};
+use table::{FINISHED, Index, Row, Table, UNKNOWN};
 
 /// The CSV column that holds the directory with the logs and files of a system's run.
 const DIRECTORY_COLUMN: &str = "run directory";
@@ -131,7 +131,9 @@ pub fn run(request: &Request) -> Result<u8> {
     let program = subject.program(workspace, args.profile)?;
     let folder = tempfile::tempdir()?;
     let mut notes = Vec::new();
-    let combinations = combinations::all(request, &program, &sweeps, &measure, folder.path(), &mut notes)?;
+    let Table { mut rows, headings } = flags.csv.as_deref().map(table::read).transpose()?.unwrap_or_default();
+    let combinations =
+        combinations::all(request, &program, &sweeps, &measure, &rows, folder.path(), &mut notes)?;
     let worlds: Vec<&WorldKind> = combinations.iter().map(|combination| &combination.world).collect();
     let kubernetes = kubernetes::prepare(args, workspace, subject, &worlds)?;
     let commit = workspace.commit_variable().map(|(_, commit)| commit).unwrap_or_default();
@@ -152,8 +154,9 @@ pub fn run(request: &Request) -> Result<u8> {
         kubernetes,
     };
 
-    let mut rows = study.saved_rows()?;
-    if let Some(status) = study.run_missing(&mut rows, &mut performed)? {
+    study.check_saved_rows(&mut rows)?;
+    let file = table::CsvWriter::at(flags.csv.as_deref(), headings);
+    if let Some(status) = study.run_missing(&mut rows, file, &mut performed)? {
         notes::warn_without_report(&study.notes, &rows);
         if let (Some(path), Some(failed)) = (&flags.timeline, performed.failed) {
             let caption = timeline::caption(&failed.outcome);
@@ -220,6 +223,7 @@ fn requested_sweeps(args: &Args, claims: &Claims) -> Result<Vec<Sweep>> {
         let is_overridden = match &*sweep.key {
             WORLD => args.on.is_some() || args.compare.is_some(),
             sweep::TRANSPORT => args.transport.is_some(),
+            key if args.link.as_ref().is_some_and(|link| link.sets(key)) => true,
             key => !args.topo.is_empty() && changes_shape(key),
         };
         if !is_overridden && args.study.sweep.iter().all(|given| given.key != sweep.key) {
@@ -237,7 +241,15 @@ fn requested_sweeps(args: &Args, claims: &Claims) -> Result<Vec<Sweep>> {
             );
         }
     }
-    if args.topo.len() > 1 {
+    if let Some(link) = &args.link
+        && let Some(sweep) = sweeps.iter().find(|sweep| sweep.key == TOPOLOGY || link.sets(&sweep.key))
+    {
+        bail!(
+            "the sweep of {} would replace --link {link}; next: set each key in only one of them",
+            sweep.written
+        );
+    }
+    if !args.topo.is_empty() {
         sweeps.push(Sweep::of_shapes(&args.topo)?);
     }
     if let Some(worlds) = &args.compare {
@@ -291,21 +303,20 @@ impl Study<'_> {
         all.join(" ")
     }
 
-    /// Reads the runs that are already in the CSV file. Fails if they used different parameters.
-    fn saved_rows(&self) -> Result<Vec<Row>> {
-        let Some(path) = &self.args.study.csv else { return Ok(Vec::new()) };
-        let mut rows = table::read(path)?;
+    /// Restores the parameters of the `rows` that are already in the CSV file. Fails if they differ from the study's.
+    fn check_saved_rows(&self, rows: &mut [Row]) -> Result<()> {
+        let Some(path) = &self.args.study.csv else { return Ok(()) };
         let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (key, value) in self.combinations.iter().flat_map(|combination| &combination.parameters) {
             values.entry(key).or_default().insert(value);
         }
 
-        for row in &mut rows {
+        for row in rows.iter_mut() {
             restore_parameters(row, &values);
             self.check_parameters(row, values.keys().copied(), path)?;
         }
-        self.warn_if_outdated(&rows, path);
-        Ok(rows)
+        self.warn_if_outdated(rows, path);
+        Ok(())
     }
 
     /// Checks that `row`, which was read from `path`, differs from this study only in the values of swept keys.
@@ -421,12 +432,27 @@ impl Study<'_> {
         let replaced: BTreeSet<usize> = missing.iter().filter_map(|run| run.saved).collect();
         let mut kept = line_protocol::Runs::new();
         for (_, row) in rows.iter().enumerate().filter(|(position, _)| !replaced.contains(position)) {
-            let swept =
-                self.sweeps.iter().map(|sweep| (sweep.key.clone(), row.parameter(&sweep.key).to_owned()));
+            let swept = self.sweeps.iter().map(|sweep| (sweep.key.clone(), self.swept_value(row, sweep)));
             kept.insert(run_of(row), swept.collect());
         }
         file.keep(kept);
         Ok(missing)
+    }
+
+    /// Returns the value of `sweep` in a saved `row`. A shape is saved as several parameters.
+    fn swept_value(&self, row: &Row, sweep: &Sweep) -> String {
+        if !sweep.has_shapes() {
+            return row.parameter(&sweep.key).to_owned();
+        }
+        let mut unswept = row.parameters.clone();
+        unswept.retain(|(key, _)| self.sweeps.iter().all(|other| other.key != *key));
+        let Some(saved) = shape::Shape::of_parameters(&unswept) else { return String::new() };
+        self.args.topo.iter().find(|given| given.keys == saved.keys).unwrap_or(&saved).to_string()
+    }
+
+    /// Returns the measures that the flags and the experiment name.
+    fn named_measures(&self) -> impl Iterator<Item = &String> + Clone {
+        self.args.study.measure.iter().chain(&self.measure.only).chain(self.claims.hold.keys())
     }
 
     /// Returns whether `--timeline` shows the runs with `seed`. A row does not hold what it needs.
@@ -437,8 +463,7 @@ impl Study<'_> {
     /// Returns whether `row` has the latency distribution that `--cdf` needs, and any link counter or measure of
     /// failures that the study names. The file of an earlier release may lack those.
     fn is_complete(&self, row: &Row) -> bool {
-        let mut named =
-            self.args.study.measure.iter().chain(&self.measure.only).chain(self.claims.hold.keys());
+        let mut named = self.named_measures();
         let lacks_failures = row.measure("silence").is_some() && row.measure("failed").is_none();
         if lacks_failures
             && named.clone().any(|name| {
@@ -450,12 +475,11 @@ impl Study<'_> {
         if named.clone().any(|name| row.lacks_outage(name)) {
             return false;
         }
-        let has_counters = row.measures.iter().any(|measured| measures::is_counter(&measured.name));
         let has_links = !matches!(
             row.parameter(WORLD).into(),
             WorldKind::Local | WorldKind::Docker | WorldKind::Kubernetes
         );
-        if has_links && !has_counters && named.any(|name| measures::is_counter(name)) {
+        if has_links && !row.has_counters() && named.any(|name| measures::is_counter(name)) {
             return false;
         }
         !self.measure.quantiles || !cdf::lacks_distribution(row, self.selected())
@@ -463,7 +487,12 @@ impl Study<'_> {
 
     /// Performs the runs that `rows` lacks, covering all combinations for one seed before the next seed.
     /// Returns an exit status if a run was rejected or interrupted.
-    fn run_missing(&self, rows: &mut Vec<Row>, performed: &mut Performed) -> Result<Option<u8>> {
+    fn run_missing(
+        &self,
+        rows: &mut Vec<Row>,
+        mut file: table::CsvWriter<'_>,
+        performed: &mut Performed,
+    ) -> Result<Option<u8>> {
         let missing = match &mut performed.points_file {
             Some(file) => self.missing_points(rows, file)?,
             None => self.missing_runs(rows, |_| true),
@@ -474,7 +503,6 @@ impl Study<'_> {
         }
 
         let progress = Progress { started: wall_clock(), all: missing.len() };
-        let mut file = table::CsvWriter::at(self.args.study.csv.as_deref());
         // This is a closure so that the finished runs are saved below, even after an early return.
         let run_all = || {
             for (done, Missing { seed, combination, saved }) in missing.into_iter().enumerate() {
@@ -492,7 +520,7 @@ impl Study<'_> {
                     Err(status) => return Ok(Some(status)),
                 };
                 if let Some(position) = saved {
-                    replace_row(&mut rows[position], row);
+                    rows[position].replace_with(row);
                     file.changed(rows)?;
                 } else {
                     rows.push(row);
@@ -518,8 +546,10 @@ impl Study<'_> {
         let transport = transport.as_deref();
         // Record traces only if nothing other than `world` is swept, because the traces of a large sweep
         // would fill the disk.
-        let records_traces =
-            self.combinations.iter().all(|combination| combination.swept.iter().all(|(key, _)| key == WORLD));
+        let records_traces = self
+            .sweeps
+            .iter()
+            .all(|sweep| sweep.key == WORLD || (sweep.has_shapes() && sweep.values.len() == 1));
         let trace = if records_traces {
             let path = run::path(self.subject, world, transport, seed, "jsonl");
             Some(files::reserve(&self.workspace.root, &path)?)
@@ -633,6 +663,7 @@ impl Study<'_> {
             result: result.to_owned(),
             measures: measures::with_counters(&outcome, &links::counts(line)?),
             others,
+            saved_cells: Vec::new(),
         })
     }
 
@@ -684,15 +715,6 @@ fn restore_parameters(row: &mut Row, values: &BTreeMap<&str, BTreeSet<&str>>) {
             *cell = (*value).to_owned();
         }
     }
-}
-
-/// Replaces `saved` with the row of a repeated run, and keeps the other cells of `saved` that are not
-/// measures of that run.
-fn replace_row(saved: &mut Row, mut repeated: Row) {
-    saved.others.retain(|(column, _)| repeated.measures.iter().all(|measured| measured.name != *column));
-    saved.others.retain(|(column, _)| !notes::is_column(column) && column != line_protocol::COLUMN);
-    repeated.others.append(&mut saved.others);
-    *saved = repeated;
 }
 
 fn has_operations(row: &Row) -> bool {

@@ -3,8 +3,8 @@
 
 use super::points::{Point, Points};
 use super::table::Row;
-use course_run::show;
 use course_run::sweep::{self, Sweep};
+use course_run::{links, measures, show};
 use serde_json::{Value, json};
 use simnet::delay::parse_us;
 use simnet::lab::result::is_partial;
@@ -189,6 +189,9 @@ pub fn of(points: &Points<'_>) -> Vec<Note> {
                 point,
                 seed: row.seed,
             }));
+            for text in missing_counters(row, points.study.named_measures()) {
+                occurrences.push(Occurrence { text, point, seed: row.seed });
+            }
             for value in values.iter().filter(|value| row.measure(&value.name).is_none()) {
                 let text =
                     format!("no node reported a usable `@value {}`, so its median omits the run", value.name);
@@ -212,6 +215,13 @@ pub fn of(points: &Points<'_>) -> Vec<Note> {
         notes.push(Note { text, runs: affected.len(), all_runs, only_with, condition });
     }
     notes
+}
+
+/// Returns a note for each link counter among the `named` measures that `row` lacks.
+fn missing_counters<'a>(row: &Row, named: impl Iterator<Item = &'a String>) -> Vec<String> {
+    let reason = if row.has_counters() { "the topology has no such link" } else { links::NOT_COUNTED };
+    let missing = named.filter(|name| measures::is_counter(name) && row.measure(name).is_none());
+    missing.map(|name| format!("`{name}` is missing, because {reason}")).collect()
 }
 
 /// Returns a note for each swept key whose values all give the same results, unless another note names the key.

@@ -2,17 +2,22 @@
 
 use super::combinations::Combination;
 use anyhow::Result;
+use course_run::link_defaults::{LinkDefaults, override_warning};
 use serde::Deserialize;
 use serde_json::Value;
 use simnet::lab::{experiment, links};
-use simnet::topology::{Graph, LinkEntry, Order, Placed, Placement, Topology};
+use simnet::topology::{Graph, Order, Placed, Placement, Topology};
 use simnet::trace::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 /// Prepares the experiment file of each combination, and returns a note for each way in which the network
 /// makes the results misleading. `other_nodes` are those of the experiment before any key is swept.
-pub fn prepare(combinations: &[Combination], other_nodes: &[Name]) -> Result<Vec<String>> {
+pub fn prepare(
+    combinations: &[Combination],
+    other_nodes: &[Name],
+    link: Option<&LinkDefaults>,
+) -> Result<Vec<String>> {
     let known: BTreeSet<&Name> =
         combinations.iter().flat_map(|each| &each.nodes).chain(other_nodes).collect();
     let known: Vec<Name> = known.into_iter().cloned().collect();
@@ -36,7 +41,12 @@ pub fn prepare(combinations: &[Combination], other_nodes: &[Name]) -> Result<Vec
         if let Some(warning) = ineffective_sweep(combination, &settings) {
             warnings.insert(warning);
         }
-        warnings.extend(overridden_link_settings(combination, &entries, placed.graph()));
+        for setting in combination.swept.iter().filter_map(|(key, _)| key.strip_prefix("topology.")) {
+            warnings.extend(override_warning(setting, &entries, placed.graph()));
+        }
+        if let Some(link) = link {
+            warnings.extend(link.warnings(&entries, placed.graph()));
+        }
         if settings.order == Order::Listed && !is_uniform(placed.graph()) {
             sites.add(combination, &placed);
         }
@@ -78,34 +88,6 @@ fn ineffective_sweep(combination: &Combination, placement: &Placement) -> Option
         }
     }
     Some(format!("{key} has no effect while every node is pinned; next: remove nodes from placement.hosts"))
-}
-
-/// Returns a warning for each swept setting of all links that some of the `entries` of single links override.
-fn overridden_link_settings(combination: &Combination, entries: &[LinkEntry], graph: &Graph) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for (key, _) in &combination.swept {
-        let Some(setting) = key.strip_prefix("topology.") else { continue };
-        let overrides = |entry: &&LinkEntry| match setting {
-            "delay" => entry.delay.is_some(),
-            "jitter" => entry.jitter.is_some(),
-            "loss" => entry.loss.is_some(),
-            "rate" => entry.rate.is_some(),
-            _ => false,
-        };
-        let overriding: Vec<&LinkEntry> = entries.iter().filter(overrides).collect();
-        let Some(example) = overriding.first() else { continue };
-
-        let effect = if overriding.len() >= graph.links.len() {
-            format!("has no effect, because every link has its own {setting}")
-        } else {
-            format!("does not affect the links that have their own {setting}, such as {}", example.link)
-        };
-        warnings.push(format!(
-            "{key} {effect}; next: to vary one link, sweep topology.links.{}.{setting}",
-            example.link
-        ));
-    }
-    warnings
 }
 
 /// Returns whether all hosts are interchangeable, because they have equal links to a single switch.

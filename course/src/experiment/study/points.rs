@@ -112,7 +112,7 @@ impl Point<'_> {
     /// Returns the quartiles of a measure, or `None` if no run of the study has that measure.
     ///
     /// For a time, a run that is unfinished or lacks the measure counts as slower than all others
-    /// ([`UNREACHED`]). A missing count is 0, and a missing decimal number, such as the mean of no values, is left out.
+    /// ([`UNREACHED`]). A missing count is 0, but a missing link counter or decimal number is left out.
     /// If a `@value` of one run does not fit, its rank is unknown, so all quartiles are [`UNREACHED`].
     pub fn quartiles(&self, measure: &str) -> Option<Quartiles> {
         if let Some(Measured { unit, number, .. }) = self.expected
@@ -192,6 +192,7 @@ fn ranked_value(row: &Row, measure: &str, unit: Unit) -> Option<u64> {
         (Some(measured), _) => measured.in_unit(unit),
         (None, Unit::Time) => Some(UNREACHED),
         (None, Unit::Decimal) => None,
+        (None, _) if measures::is_counter(measure) => None,
         (None, _) => Some(0),
     }
 }

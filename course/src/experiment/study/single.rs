@@ -4,6 +4,7 @@ use super::line_protocol::PointsFile;
 use super::timeline;
 use anyhow::Result;
 use course_run::run::{self, Request};
+use course_run::sweep::TOPOLOGY;
 
 /// Performs a single run, and returns its exit status.
 pub fn run(request: &Request) -> Result<u8> {
@@ -16,7 +17,9 @@ pub fn run(request: &Request) -> Result<u8> {
 
     let status = run::once(request, log.as_deref(), |outcome| {
         if let Some(points) = &mut points {
-            let run = points.add(subject.name(), outcome, &[])?;
+            let shape =
+                Vec::from_iter(args.topo.iter().map(|shape| (TOPOLOGY.to_owned(), shape.to_string())));
+            let run = points.add(subject.name(), outcome, &shape)?;
             args.print(&format!("points: {}, with the tag run={run}\n", workspace.shown(points.path)));
         }
         if let Some(path) = &args.study.timeline {

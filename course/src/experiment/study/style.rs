@@ -169,8 +169,8 @@ pub fn write(
     if let Some(transport) = &args.transport {
         shared.push(format!("transport {transport}"));
     }
-    if let [shape] = &args.topo[..] {
-        shared.push(format!("{TOPOLOGY} {shape}"));
+    if let Some(link) = &args.link {
+        shared.push(format!("link {link}"));
     }
     let fixed = sweeps.iter().filter(|sweep| sweep.values.len() == 1);
     shared.extend(fixed.map(|sweep| format!("{} {}", sweep.written, sweep.values[0])));

@@ -2,7 +2,7 @@
 //!
 //! The file is updated as runs finish, so that an interrupted study can resume from it.
 
-use super::{notes, overload};
+use super::{line_protocol, notes, overload};
 use crate::experiment::spreadsheet;
 use anyhow::{Context, Result, bail};
 use course_run::measures::{self, Measured};
@@ -45,9 +45,52 @@ pub struct Row {
     pub measures: Vec<Measured>,
     /// The other cells, by column: latency distributions, notes, the load of the host, and text that the user has added.
     pub others: Vec<(String, String)>,
+    /// The cells that are written back as the file had them, because any of them may be the user's.
+    pub saved_cells: Vec<SavedCell>,
+}
+
+/// A cell to the right of the column `result`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SavedCell {
+    /// The index of its column in [`Table::headings`].
+    position: usize,
+    /// The name of its column, or an empty string if that has none or repeats an earlier one.
+    column: String,
+    text: String,
+}
+
+/// The contents of a study's CSV file.
+#[derive(Debug, Default)]
+pub struct Table {
+    /// One row per run.
+    pub rows: Vec<Row>,
+    /// The headings to the right of `result`. They keep their order, because a formula refers to a column's position.
+    pub headings: Vec<String>,
 }
 
 impl Row {
+    /// Replaces the results with those of the `repeated` run, and keeps the cells that the user has added.
+    pub fn replace_with(&mut self, mut repeated: Row) {
+        let is_replaced = |column: &str| {
+            is_result_column(column)
+                || repeated
+                    .measures
+                    .iter()
+                    .any(|measured| measured.name == column && measured.unit != Unit::Time)
+                || repeated.others.iter().any(|(other, _)| other == column)
+        };
+        self.others.retain(|(column, _)| !is_replaced(column));
+        self.saved_cells.retain(|cell| !is_replaced(&cell.column));
+        repeated.others.append(&mut self.others);
+        repeated.saved_cells.append(&mut self.saved_cells);
+        *self = repeated;
+    }
+
+    /// Returns whether the run has counted the traffic on its links.
+    pub fn has_counters(&self) -> bool {
+        self.measures.iter().any(|measured| measures::is_counter(&measured.name))
+    }
+
     /// Returns whether the run has completed its workload without a violation, so that its times count.
     pub fn is_finished(&self) -> bool {
         [HELD, UNKNOWN, FINISHED].contains(&&*self.result)
@@ -72,6 +115,22 @@ impl Row {
     }
 }
 
+/// Returns whether `column` holds a result that only some runs have.
+fn is_result_column(column: &str) -> bool {
+    [DECIMAL, " messages", measures::OMITTED].iter().any(|suffix| column.ends_with(suffix))
+        || notes::is_column(column)
+        || column == line_protocol::COLUMN
+}
+
+/// Returns the heading of the column of the measure `name`.
+fn heading(name: &str, unit: Unit) -> String {
+    match unit {
+        Unit::Time => format!("{name}{MICROSECONDS}"),
+        Unit::Decimal => format!("{name}{DECIMAL}"),
+        _ => name.to_owned(),
+    }
+}
+
 /// Finds the row of a run among those of a study, without comparing it with all of them.
 pub struct Index(BTreeMap<(u64, BTreeSet<(String, String)>), usize>);
 
@@ -92,9 +151,9 @@ impl Index {
 }
 
 /// Reads the rows of a CSV file, which a spreadsheet may have saved. Returns no rows if the file does not exist.
-pub fn read(path: &Path) -> Result<Vec<Row>> {
+pub fn read(path: &Path) -> Result<Table> {
     if !path.exists() {
-        return Ok(Vec::new());
+        return Ok(Table::default());
     }
     let name = path.display();
     if !path.is_file() {
@@ -104,20 +163,53 @@ pub fn read(path: &Path) -> Result<Vec<Row>> {
     let wrong_format =
         || format!("{name} was not written by `cargo course run --csv`; next: choose another file");
     // Distributions can make the file larger than `text::read` allows.
-    let mut records = spreadsheet::rows(&io::read_to_string(text::open(path)?)?)
-        .with_context(|| format!("could not read {name}"))?;
-    for cell in records.iter_mut().flatten() {
-        *cell = csv::unprotect(cell);
-    }
-    let Some((head, records)) = records.split_first() else { return Ok(Vec::new()) };
-    let head: Vec<&str> = head.iter().map(|column| column.trim()).collect();
+    let records = spreadsheet::saved_rows(&io::read_to_string(text::open(path)?)?);
+    let width = records.iter().map(Vec::len).max().unwrap_or(0);
+    let Some((headings, records)) = records.split_first() else { return Ok(Table::default()) };
+    let mut headings = headings.clone();
+    headings.resize(width, String::new());
     let seed_column =
-        head.iter().position(|column| *column == FIXED_COLUMNS[0]).with_context(wrong_format)?;
+        headings.iter().position(|column| column.trim() == FIXED_COLUMNS[0]).with_context(wrong_format)?;
+    // A measure may have the name of a parameter.
+    let first_saved = width.min(seed_column + FIXED_COLUMNS.len());
+    let names = [column_names(&headings[..first_saved]), column_names(&headings[first_saved..])].concat();
+    let head: Vec<&str> = names.iter().map(String::as_str).collect();
     if !head[..seed_column].contains(&"world") || !head[seed_column..].starts_with(&FIXED_COLUMNS) {
         bail!(wrong_format());
     }
 
-    records.iter().map(|record| parse_row(record, &head, seed_column, path)).collect()
+    let mut rows = Vec::new();
+    for record in records {
+        let unprotected: Vec<String> = record.iter().map(|cell| csv::unprotect(cell)).collect();
+        let mut row = parse_row(&unprotected, &head, seed_column, path)?;
+        row.saved_cells = saved_cells(record.get(first_saved..).unwrap_or_default(), &head[first_saved..]);
+        rows.push(row);
+    }
+    Ok(Table { rows, headings: headings.split_off(first_saved) })
+}
+
+/// Returns the name of each column. One that repeats an earlier heading gets an empty name.
+fn column_names(headings: &[String]) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    let mut names = Vec::new();
+    for heading in headings {
+        let name = csv::unprotect(heading).trim().to_owned();
+        names.push(if seen.insert(name.clone()) { name } else { String::new() });
+    }
+    names
+}
+
+/// Returns the `cells` of these `columns`, except for the measures whose format a spreadsheet may have changed.
+fn saved_cells(cells: &[String], columns: &[&str]) -> Vec<SavedCell> {
+    let mut saved = Vec::new();
+    for (position, (text, column)) in cells.iter().zip(columns).enumerate() {
+        let is_reformatted =
+            column.ends_with(MICROSECONDS) || (column.ends_with(DECIMAL) && text.contains(','));
+        if !text.is_empty() && !is_reformatted {
+            saved.push(SavedCell { position, column: (*column).to_owned(), text: text.clone() });
+        }
+    }
+    saved
 }
 
 /// Parses one record of the file at `path`. `head` holds the names of the columns.
@@ -163,10 +255,6 @@ fn parse_row(record: &[String], head: &[&str], seed_column: usize, path: &Path) 
             row.measures.push(Measured::new(measure, Unit::Decimal, thousandths));
         } else if let Ok(count) = number(column) {
             row.measures.push(Measured::new(heading, Unit::Count, count));
-            // This may be the user's own column, in which `1.250` is not 1,250.
-            if cell(column) != count.to_string() {
-                row.others.push(text);
-            }
         } else {
             row.others.push(text);
         }
@@ -200,6 +288,8 @@ pub fn units<'a>(rows: impl Iterator<Item = &'a Row>) -> Vec<(&'a str, Unit)> {
 /// file is replaced, but so rarely that this takes at most 10% of the total time.
 pub struct CsvWriter<'a> {
     path: Option<&'a Path>,
+    /// The [`Table::headings`] that the file had when the study was resumed.
+    saved_headings: Vec<String>,
     /// The file and its columns, while it has all rows.
     complete: Option<(File, Columns)>,
     has_changed: bool,
@@ -208,15 +298,15 @@ pub struct CsvWriter<'a> {
 
 impl<'a> CsvWriter<'a> {
     /// Creates a writer for `path`. With `None`, the writer does nothing.
-    pub fn at(path: Option<&'a Path>) -> Self {
-        CsvWriter { path, complete: None, has_changed: false, next_write_at: Duration::ZERO }
+    pub fn at(path: Option<&'a Path>, saved_headings: Vec<String>) -> Self {
+        CsvWriter { path, saved_headings, complete: None, has_changed: false, next_write_at: Duration::ZERO }
     }
 
     /// Records that the last of `rows` is new.
     pub fn added(&mut self, rows: &[Row]) -> Result<()> {
         if let (Some((file, columns)), Some(row)) = (&mut self.complete, rows.last())
             && columns.suffice_for(row)
-            && append(file, &csv::line(&columns.cells(row))).is_ok()
+            && append(file, &columns.line(row)).is_ok()
         {
             return Ok(());
         }
@@ -238,7 +328,7 @@ impl<'a> CsvWriter<'a> {
         }
 
         let started = wall_clock();
-        let columns = Columns::of(rows);
+        let columns = Columns::of(rows, &self.saved_headings);
         let file = write_records(path, &columns, rows)
             .with_context(|| format!("could not write {}", path.display()))?;
         self.complete = Some((file, columns));
@@ -264,9 +354,9 @@ fn write_records(path: &Path, columns: &Columns, rows: &[Row]) -> Result<File> {
     let file = tempfile::Builder::new().prefix(".rows-").tempfile_in(folder)?;
 
     let mut writer = BufWriter::new(&file);
-    writer.write_all(csv::line(&columns.header()).as_bytes())?;
+    writer.write_all(columns.header().as_bytes())?;
     for row in rows {
-        writer.write_all(csv::line(&columns.cells(row)).as_bytes())?;
+        writer.write_all(columns.line(row).as_bytes())?;
     }
     writer.flush()?;
     drop(writer);
@@ -282,11 +372,52 @@ struct Columns {
     parameters: Vec<String>,
     measures: Vec<(String, Unit)>,
     others: Vec<String>,
+    /// The columns to the right of `result`, in the order of the file.
+    layout: Vec<Column>,
+}
+
+/// A column to the right of `result`.
+struct Column {
+    /// The heading, formatted as a cell.
+    heading: String,
+    /// The index among the measures, followed by the others. It is `None` if the column has only saved cells.
+    value: Option<usize>,
+    /// The index in [`Table::headings`], unless the column is new.
+    saved_position: Option<usize>,
+}
+
+/// Places the columns with these `names`, of which the first `measures` are measures, under the `saved` headings. A new
+/// measure follows the last saved one, and any other new column comes last.
+fn layout(names: &[String], measures: usize, saved: &[String]) -> Vec<Column> {
+    let mut unplaced: BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
+    let saved_names = column_names(saved);
+    let mut layout = Vec::new();
+    for (position, name) in saved_names.iter().enumerate() {
+        let mut heading = spreadsheet::quoted(&saved[position]);
+        let mut value = unplaced.remove(name.as_str());
+        // A count becomes decimal once a run has a fraction.
+        let decimal = format!("{name}{DECIMAL}");
+        if unplaced.contains_key(&*decimal) && !saved_names.contains(&decimal) {
+            heading = csv::cell(&decimal);
+            value = unplaced.remove(&*decimal);
+        }
+        layout.push(Column { heading, value, saved_position: Some(position) });
+    }
+
+    let is_measure = |column: &Column| column.value.is_some_and(|index| index < measures);
+    for index in BTreeSet::from_iter(unplaced.into_values()) {
+        let column = Column { heading: csv::cell(&names[index]), value: Some(index), saved_position: None };
+        match layout.iter().rposition(is_measure) {
+            Some(last) if is_measure(&column) => layout.insert(last + 1, column),
+            _ => layout.push(column),
+        }
+    }
+    layout
 }
 
 impl Columns {
     /// Collects the columns that any of `rows` needs, in order of first appearance.
-    fn of(rows: &[Row]) -> Self {
+    fn of(rows: &[Row], saved_headings: &[String]) -> Self {
         let mut parameters = Vec::new();
         for (key, _) in rows.iter().flat_map(|row| &row.parameters) {
             if !parameters.contains(key) {
@@ -304,8 +435,11 @@ impl Columns {
         }
         // The load of the host comes last, because `None` sorts first.
         others.sort_by_key(|column| overload::COLUMNS.iter().position(|last| last == column));
+        let mut names: Vec<String> = measures.iter().map(|(name, unit)| heading(name, *unit)).collect();
+        names.extend_from_slice(&others);
+        let layout = layout(&names, measures.len(), saved_headings);
         let measures = measures.into_iter().map(|(name, unit)| (name.to_owned(), unit)).collect();
-        Columns { parameters, measures, others }
+        Columns { parameters, measures, others, layout }
     }
 
     /// Returns whether each value of `row` has a column with its unit.
@@ -320,41 +454,42 @@ impl Columns {
             && row.others.iter().all(|(column, _)| self.others.contains(column))
     }
 
-    fn header(&self) -> Vec<String> {
-        let mut header = self.parameters.clone();
-        header.extend(FIXED_COLUMNS.map(str::to_owned));
-        for (name, unit) in &self.measures {
-            let suffix = match unit {
-                Unit::Time => MICROSECONDS,
-                Unit::Decimal => DECIMAL,
-                _ => "",
-            };
-            header.push(format!("{name}{suffix}"));
-        }
-        header.extend_from_slice(&self.others);
-        header
+    fn header(&self) -> String {
+        let mut cells: Vec<String> = self.parameters.iter().map(|key| csv::cell(key)).collect();
+        cells.extend(FIXED_COLUMNS.map(str::to_owned));
+        cells.extend(self.layout.iter().map(|column| column.heading.clone()));
+        cells.join(",") + "\n"
     }
 
-    fn cells(&self, row: &Row) -> Vec<String> {
+    fn line(&self, row: &Row) -> String {
         let mut cells: Vec<String> =
-            self.parameters.iter().map(|key| row.parameter(key).to_owned()).collect();
-        cells.extend([row.seed.to_string(), row.commit.clone(), row.result.clone()]);
-        for &(ref name, unit) in &self.measures {
-            // Text that the user has written in this column is kept as it is.
-            let text = course_run::sweep::value(&row.others, name);
-            cells.push(match row.measures.iter().find(|measured| measured.name == *name) {
-                Some(measured) if unit != Unit::Count && measured.number == measures::UNREACHED => {
-                    String::new()
-                }
-                Some(measured) if measured.unit == Unit::Decimal => Unit::Decimal.show(measured.number),
-                Some(measured) if text.is_empty() => measured.number.to_string(),
-                _ => text.to_owned(),
+            self.parameters.iter().map(|key| csv::cell(row.parameter(key))).collect();
+        cells.extend([row.seed.to_string(), csv::cell(&row.commit), csv::cell(&row.result)]);
+
+        let mut saved_cells = row.saved_cells.iter().peekable();
+        for column in &self.layout {
+            cells.push(match saved_cells.next_if(|cell| Some(cell.position) == column.saved_position) {
+                Some(saved) => spreadsheet::quoted(&saved.text),
+                None => column.value.map(|index| self.cell(row, index)).unwrap_or_default(),
             });
         }
-        for column in &self.others {
-            cells.push(course_run::sweep::value(&row.others, column).to_owned());
+        cells.join(",") + "\n"
+    }
+
+    /// Formats the cell of `row` in the column whose [`Column::value`] is `index`.
+    fn cell(&self, row: &Row, index: usize) -> String {
+        let Some((name, unit)) = self.measures.get(index) else {
+            return csv::cell(course_run::sweep::value(
+                &row.others,
+                &self.others[index - self.measures.len()],
+            ));
+        };
+        match row.measures.iter().find(|measured| measured.name == *name) {
+            Some(measured) if *unit != Unit::Count && measured.number == measures::UNREACHED => String::new(),
+            Some(measured) if measured.unit == Unit::Decimal => Unit::Decimal.show(measured.number),
+            Some(measured) => measured.number.to_string(),
+            None => String::new(),
         }
-        cells
     }
 }
 
@@ -365,7 +500,7 @@ mod tests {
     #[test]
     fn row_with_known_columns_is_saved_at_once() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let mut writer = CsvWriter::at(Some(file.path()));
+        let mut writer = CsvWriter::at(Some(file.path()), Vec::new());
         let mut rows = Vec::new();
 
         for seed in 0..5 {
@@ -373,7 +508,7 @@ mod tests {
             let measures = vec![Measured::new("end", Unit::Time, seed)];
             rows.push(Row { parameters, seed, measures, ..Row::default() });
             writer.added(&rows).unwrap();
-            assert_eq!(read(file.path()).unwrap(), rows);
+            assert_eq!(read(file.path()).unwrap().rows, rows);
         }
     }
 
@@ -391,17 +526,21 @@ mod tests {
             result: HELD.to_owned(),
             measures,
             others: vec![("note".to_owned(), "slow disk".to_owned())],
+            saved_cells: Vec::new(),
         };
         let time = Measured::new("last Done", Unit::Time, 7);
         let rows = [
             row(u64::MAX, "roles.x", vec![time.clone(), Measured::new("hops", Unit::Decimal, 1_250)]),
             row(2, "y", vec![Measured::new("messages", Unit::Count, 0), time]),
         ];
-        let mut writer = CsvWriter::at(Some(&path));
+        let mut writer = CsvWriter::at(Some(&path), Vec::new());
         writer.added(&rows[..1]).unwrap();
         writer.added(&rows).unwrap();
         writer.flush(&rows).unwrap();
-        let mut read = read(&path).unwrap();
+        let mut read = read(&path).unwrap().rows;
+        for row in &mut read {
+            row.saved_cells.clear();
+        }
         read[1].measures.reverse();
         assert_eq!(read, rows);
         fs::write(&path, "a,b\n1,2\n").unwrap();
@@ -411,5 +550,42 @@ mod tests {
                 .to_string()
                 .contains("was not written by `cargo course run --csv`")
         );
+    }
+
+    /// Repeats the first run in the file `text`, which now has these `measures`, and returns the new file.
+    fn repeat_first_run(text: &str, measures: Vec<Measured>) -> String {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, text).unwrap();
+        let Table { mut rows, headings } = read(file.path()).unwrap();
+        let repeated = Row { measures, others: Vec::new(), saved_cells: Vec::new(), ..rows[0].clone() };
+        rows[0].replace_with(repeated);
+        CsvWriter::at(Some(file.path()), headings).changed(&rows).unwrap();
+        fs::read_to_string(&file).unwrap()
+    }
+
+    #[test]
+    fn users_columns_keep_their_cells_and_places() {
+        let header = "world,seed,commit,result,end [us],Nak messages,+/-,empty,rank,,rank,ms,end";
+        let own = "\"-1,5\",,007,no heading,'=x,=E2/1000,@home";
+        let saved = format!("{header}\nsim,1,,held,5,2,{own}\nsim,2,,held,6,3,{own}\n");
+        let measures = vec![Measured::new("end", Unit::Time, 9)];
+
+        let expected = format!("{header}\nsim,1,,held,9,,{own}\nsim,2,,held,6,3,{own}\n");
+        assert_eq!(repeat_first_run(&saved, measures), expected);
+    }
+
+    #[test]
+    fn stray_quotation_marks_lose_no_row() {
+        let saved = "world,seed,commit,result,note\nsim,1,,held,\"open\nsim,2,,held,\"cold\" cache\n";
+        let expected =
+            "world,seed,commit,result,note\nsim,1,,held,\"\"\"open\"\nsim,2,,held,\"\"\"cold\"\" cache\"\n";
+        assert_eq!(repeat_first_run(saved, Vec::new()), expected);
+    }
+
+    #[test]
+    fn count_that_becomes_decimal_keeps_its_column() {
+        let saved = "world,seed,commit,result,hops\nsim,1,,held,2\nsim,2,,held,3\n";
+        let expected = "world,seed,commit,result,hops [decimal]\nsim,1,,held,2.5\nsim,2,,held,3\n";
+        assert_eq!(repeat_first_run(saved, vec![Measured::new("hops", Unit::Decimal, 2_500)]), expected);
     }
 }

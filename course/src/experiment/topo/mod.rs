@@ -54,7 +54,7 @@ pub struct Args {
     #[arg(long, value_name = "RATE")]
     rate: Option<String>,
     /// Copy everything except the topology from this experiment [default: the lab's experiments/default.toml, or its
-    /// real.toml if that is too large for Mininet]
+    /// real.toml if that is too large for Mininet, without the faults]
     #[arg(long, value_name = "FILE", requires = "lab")]
     experiment: Option<PathBuf>,
     /// Override a role of the experiment, such as --role acceptors=5
@@ -112,6 +112,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = args.lab.as_deref().map(|name| lab::find(workspace, name)).transpose()?;
     let given = lab.as_ref().and_then(|lab| base_experiment(args, workspace, lab));
     let mut experiment: Table = given.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
+    // The default faults are timed for another network, and the title describes them.
+    let omits_faults = args.experiment.is_none() && experiment.remove("faults").is_some();
+    if omits_faults {
+        experiment.remove("title");
+    }
     let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(course_run::run::SEED);
     experiment.insert("seed".into(), seed_value(seed));
     override_roles(args, &mut experiment)?;
@@ -188,6 +193,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     ));
     if let Some(given) = &given {
         print_note_on_copied_faults(&experiment, &workspace.shown(given));
+        if omits_faults {
+            show::out(&format!(
+                "to copy the faults too, add --experiment {}\n",
+                workspace.quoted_path(given)
+            ));
+        }
     }
     print_note_on_long_limit(&experiment);
     if let Some(real) = lab.as_ref().and_then(Subject::real_experiment)

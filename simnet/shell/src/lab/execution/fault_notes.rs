@@ -6,7 +6,7 @@ use simnet_core::fault::{Fault, Late, Scheduled};
 use simnet_core::monitor::Judgement;
 use simnet_core::sim::Results;
 
-/// Returns whether this run is a part of a study, in which a fault may happen to have no effect.
+/// Returns whether a fault may happen to have no effect: in a study, or on a network for which it was not written.
 pub(crate) fn is_in_study() -> bool {
     std::env::var_os("COURSE_STUDY").is_some_and(|value| value == "true")
 }

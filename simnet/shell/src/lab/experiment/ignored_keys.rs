@@ -6,6 +6,8 @@ use serde_json::{Map, Value};
 use simnet_core::WorldKind;
 use std::path::Path;
 
+const DELAY_ADVICE: &str = "; next: use topology.delay instead";
+
 /// The keys that an experiment file sets.
 pub(crate) struct Keys(Map<String, Value>);
 
@@ -19,19 +21,27 @@ impl Keys {
         let mut notes = Vec::new();
         if *world == WorldKind::Sim {
             if self.has("topology") || self.has("placement") {
-                notes.extend(self.note(&["network.delay"], "the topology's links determine the delay"));
+                let reason = format!("the topology's links determine the delay{DELAY_ADVICE}");
+                notes.extend(self.note(&["network.delay"], &reason));
             }
             return notes;
         }
 
-        if !world.has_links() {
-            let reason = format!("the {world} world does not emulate links");
-            notes.extend(self.note(&["topology", "placement"], &reason));
-        }
+        notes.extend(self.note_on_links(world));
         let simulated = ["network.delay", "network.fifo", "network.straggler_delay", "network.straggle_by"];
-        notes.extend(self.note(&simulated, &format!("the {world} world uses a real network")));
+        let advice = if world.has_links() && self.has("network.delay") { DELAY_ADVICE } else { "" };
+        notes.extend(self.note(&simulated, &format!("the {world} world uses a real network{advice}")));
         notes.extend(self.note(&["sync"], &format!("the {world} world uses real disks")));
         notes
+    }
+
+    /// Returns a note if the file describes links, and `world` has none.
+    pub fn note_on_links(&self, world: &WorldKind) -> Option<String> {
+        if world.has_links() {
+            return None;
+        }
+        let reason = format!("the {world} world does not emulate links; next: pass --on mininet");
+        self.note(&["topology", "placement"], &reason)
     }
 
     /// Returns a note that names those of `keys` that the file sets, if it sets any.
@@ -67,12 +77,14 @@ mod tests {
         let keys = Keys(toml::from_str(file).unwrap());
         assert_eq!(
             keys.ignored_in(&WorldKind::Sim),
-            ["ignoring network.delay, because the topology's links determine the delay"]
+            [
+                "ignoring network.delay, because the topology's links determine the delay; next: use topology.delay instead"
+            ]
         );
         assert_eq!(
             keys.ignored_in(&WorldKind::Local),
             [
-                "ignoring topology, because the local world does not emulate links",
+                "ignoring topology, because the local world does not emulate links; next: pass --on mininet",
                 "ignoring network.delay, because the local world uses a real network",
                 "ignoring sync, because the local world uses real disks",
             ]

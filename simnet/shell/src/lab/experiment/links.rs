@@ -47,7 +47,7 @@ pub(crate) fn notes(placed: &Placed, placement: Option<&Placement>) -> Vec<Strin
     if graph.links.iter().all(|link| link.delay_us == 0 && link.bits_per_second.is_none()) {
         notes.push(
             "no link has a delay or a rate, so distance adds no latency; next: set topology.delay, as with \
-             --sweep topology.delay=2ms"
+             --link tc,delay=2ms"
                 .to_string(),
         );
     }

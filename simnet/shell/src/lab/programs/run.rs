@@ -110,10 +110,7 @@ fn ignored_settings(arguments: &Arguments) -> Result<Notes> {
     }
 
     let keys = Keys::read(arguments.experiment.as_deref())?;
-    if !arguments.on.has_links() {
-        let reason = format!("the {} world does not emulate links", arguments.on);
-        notes.add_all(keys.note(&["topology", "placement"], &reason));
-    }
+    notes.add_all(keys.note_on_links(&arguments.on));
     notes.add_all(keys.note(&["network"], "this lab uses a real network; next: use [topology] on mininet"));
     notes.add_all(keys.note(&["sync"], "this lab's nodes have no simulated disks"));
     Ok(notes)

@@ -20,6 +20,7 @@ pub(super) const IN_BACKGROUND: &str = "has a `run` that ends in `&`, so its scr
 /// The argument of a wrapper.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Spec {
+    pub node: NodeId,
     pub entry: Entry,
     /// The directory in which the commands run.
     pub directory: PathBuf,

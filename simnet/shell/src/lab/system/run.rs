@@ -101,11 +101,6 @@ pub(super) fn run(path: &Path, arguments: &Arguments) -> Result<ExitCode> {
     let placed = experiment::place(file.topology.clone(), file.placement.clone(), &roster.names, *seed)
         .map_err(invalid)?;
     let placed = if on.has_links() { placed } else { None };
-    if placed.as_ref().is_some_and(|placed| placed.graph().multicast) {
-        return Err(invalid(
-            "topology.multicast applies only to a lab's nodes; next: remove the key".to_string(),
-        ));
-    }
 
     let measure = experiment.map(experiment::read::<Claims>).transpose()?.unwrap_or_default().measure;
     let run = Run { path, arguments, system, file, measure, roster, placed };
@@ -199,9 +194,7 @@ impl Run<'_> {
         let keys = Keys::read(self.arguments.experiment.as_deref())?;
         // The tool prints the notes of the report.
         let mut notes = Notes { is_quiet: true, ..Notes::default() };
-        if !self.arguments.on.has_links() {
-            notes.add_all(keys.note(&["topology", "placement"], "the local world does not emulate links"));
-        }
+        notes.add_all(keys.note_on_links(&self.arguments.on));
         notes.add_all(
             keys.note(
                 &["network", "sync", "protocol"],
@@ -264,6 +257,7 @@ impl Run<'_> {
 
         let file = absolute(self.path)?;
         let spec = Spec {
+            node: options.me,
             entry: self.system.entry(node).clone(),
             directory: file.with_file_name(""),
             variables,

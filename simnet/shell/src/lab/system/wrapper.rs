@@ -239,7 +239,9 @@ enum Probed {
 impl<'a> Shell<'a> {
     fn new(spec: &'a Spec, host: SocketAddr, addresses: &[Option<SocketAddr>]) -> Self {
         let mut variables = spec.variables.clone();
-        variables.insert("IP".to_string(), host.ip().to_string());
+        // With `topology.multicast`, `host` is the group on which the nodes of a lab would listen.
+        let own = addresses[spec.node.index()].unwrap_or(host);
+        variables.insert("IP".to_string(), own.ip().to_string());
         variables.insert("PORT".to_string(), spec.port.to_string());
         for (name, nodes) in &spec.groups {
             let of_group = nodes.iter().filter_map(|node| addresses[node.index()]);

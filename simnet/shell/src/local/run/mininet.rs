@@ -166,7 +166,12 @@ fn network(placed: &Placed, commands: &[String]) -> Result<Value, String> {
         let hosts = || graph.hosts.iter().chain(&graph.routers).map(|name| &**name);
         if !hosts().any(|name| name == host) {
             let known: Vec<&str> = hosts().collect();
-            let hint = hint(host, hosts());
+            let hint = match placed.nodes().find(|(node, _)| ***node == *host) {
+                Some((node, its_host)) => {
+                    format!("; next: write `{its_host}`, on which the node {node} runs")
+                }
+                None => hint(host, hosts()),
+            };
             return Err(format!("--exec must start with a host ({}), got `{host}`{hint}", known.join(" ")));
         }
         host_commands.push(json!({ "host": host, "command": command }));

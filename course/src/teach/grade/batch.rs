@@ -4,20 +4,18 @@ use super::download::upload::Upload;
 use super::execution::grader::Grader;
 use super::execution::slot::Slot;
 use super::gradebook::Gradebook;
-use super::hashing::digest;
 use super::isolation::fault;
+use super::reuse::{self, doubt_digest};
 use super::scores::not_graded::NotGraded;
-use super::scores::score::{Doubt, FORMAT, SubmissionScore};
+use super::scores::score::SubmissionScore;
 use super::scores::standard::Standard;
 use super::scores::timestamp;
-use super::submission::doubts::{Doubts, INNER_ARCHIVE_RULE};
 use super::submission::submissions::{self, Submission};
 use super::write;
 use crate::learn::selection::Selection;
 use crate::teach::grade::export;
 use crate::tree::Tree;
 use anyhow::Result;
-use course_run::workspace::files;
 use course_run::{limits, running};
 use simnet::text::warn;
 use std::path::Path;
@@ -68,11 +66,10 @@ impl Batch<'_> {
         let slots = (0..jobs)
             .map(|number| Slot::new(base, number, self.grader.isolation))
             .collect::<Result<Vec<_>>>()?;
-        book.prepare_results()?;
-        export::class(self.out, &book, &book.rows())?;
 
         let progress = Mutex::new(Progress { book, done: 0, unexported: 0 });
         running::parallel_map(&slots, self.class_uploads, |slot, upload| {
+            let earlier = write::stored_score(self.out, &upload.student);
             let graded = fault::with_retries(&upload.student, || self.grade_one(upload, slot));
             let Progress { book, done, unexported } =
                 &mut *progress.lock().expect("a grading thread panicked");
@@ -96,7 +93,7 @@ impl Batch<'_> {
                         limits::format_duration(Duration::from_millis(score.millis)),
                     ));
                     // An interrupted run would not reach the warnings at its end.
-                    if let Some(earlier) = book.score_of(upload)
+                    if let Some(earlier) = earlier
                         && earlier.points > score.points
                     {
                         warn(format_args!(
@@ -131,22 +128,16 @@ impl Batch<'_> {
         let name = upload.student.as_str();
         let (mut submission, design) = submissions::read_for_grading(upload, self.selection, self.given)?;
         submission.note_missing_files(self.selection);
-        let mut digest = digest(&(self.setup_digest, &upload.account, &submission.notes, &submission.files));
-        if submission.doubts.are_only_strays {
-            // These doubts may become remarks of the result.
-            digest = super::hashing::digest(&(digest, &submission.doubts.reasons));
-        }
+        let digest = reuse::result_digest(self.setup_digest, upload, &submission);
 
         let folder = write::student_dir(self.out, name);
-        let earlier = files::read_json::<SubmissionScore>(&folder.join("marks.json"));
+        let earlier = write::stored_score(self.out, name);
         let is_accepted = self.is_accepted(upload, &submission, earlier.as_ref());
         // An upload that arrived in another way is still returned through the student's submission in Canvas.
         let same_student = earlier.as_ref().filter(|earlier| earlier.key() == upload.key());
         let attachment = upload.attachment().or_else(|| same_student?.attachment.clone());
 
-        let cached = earlier.filter(|earlier| {
-            earlier.digest == digest && earlier.student == name && earlier.format == FORMAT
-        });
+        let cached = earlier.filter(|earlier| reuse::is_reusable(earlier, upload, &digest));
         let is_cached = cached.is_some();
         let mut score = match cached {
             Some(score) => score,
@@ -166,7 +157,7 @@ impl Batch<'_> {
         }
         score.design = design;
         score.attachment = attachment;
-        record_doubts(&mut score, &submission, is_accepted);
+        reuse::record_doubts(&mut score, &submission, is_accepted);
         write::student(&folder, self.selection, &score)?;
         Ok((score, is_cached))
     }
@@ -187,26 +178,4 @@ impl Batch<'_> {
             || doubt.digest
                 == doubt_digest(&submissions::read_without_inner_archives(upload, self.selection, self.given))
     }
-}
-
-/// Stores the doubts about `submission` in its `score`. If the score has full points, stray files are only remarks,
-/// because no other code could have earned more.
-fn record_doubts(score: &mut SubmissionScore, submission: &Submission, is_accepted: bool) {
-    let Doubts { reasons, are_only_strays } = &submission.doubts;
-    score.doubt = None;
-    if *are_only_strays && score.points == score.possible && !is_accepted {
-        for reason in reasons {
-            if !score.notes.contains(reason) {
-                score.notes.push(reason.clone());
-            }
-        }
-    } else if !reasons.is_empty() {
-        score.doubt = Some(Doubt { reasons: reasons.clone(), digest: doubt_digest(submission), is_accepted });
-    }
-}
-
-/// Returns the [`Doubt::digest`] of `submission`.
-fn doubt_digest(submission: &Submission) -> String {
-    let reasons = submission.doubts.reasons.iter().map(|reason| reason.trim_end_matches(INNER_ARCHIVE_RULE));
-    digest(&(reasons.collect::<Vec<_>>(), &submission.files))
 }

@@ -1,6 +1,7 @@
 //! `cargo course grade`: grades a directory of submissions.
 //!
-//! `batch.rs` takes each upload through these steps. A directory imports only from those below it in the table.
+//! `reuse.rs` marks the uploads that have no valid result, and `batch.rs` takes each through these steps.
+//! A directory imports only from those below it in the table.
 //!
 //! | directory | contents |
 //! |---|---|
@@ -26,6 +27,7 @@ pub(crate) mod isolation;
 mod package;
 pub(crate) mod platform;
 pub mod reference;
+mod reuse;
 pub(crate) mod scores;
 pub(crate) mod submission;
 mod write;
@@ -42,7 +44,7 @@ use course_run::workspace::{Workspace, files};
 use download::identify::KnownClass;
 use download::upload::{self, Upload, UploadedFile};
 use download::uploads;
-use execution::setup::Setup;
+use execution::setup::{self, Setup, Starters};
 use execution::{plan, seeds, time_limits};
 use gradebook::{Gradebook, replaced, titles};
 use hashing::digest;
@@ -109,7 +111,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let selection = choose_selection(args, workspace, &download.uploads)?;
     let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
     let standard = Standard::current(workspace, &selection, args, first_seed)?;
-    let book = open_gradebook(
+    let mut book = open_gradebook(
         args,
         workspace,
         &selection,
@@ -121,13 +123,22 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     files::create_dir(&args.out)?;
     let _lock = if lock.is_some() { lock } else { lock_results(&args.out)? };
-    let setup = Setup::new(workspace, &selection.lab, args.in_container.as_deref(), &args.private_paths())?;
-    let mut grader = setup.grader(&selection.lab, args.memory, first_seed);
+    let starters = Starters::of(workspace, &selection.lab)?;
     let setup_digest = digest(&(
         (env!("CARGO_PKG_VERSION"), FORMAT),
-        (&setup.graded, &setup.with_solved_imports, selection.argument()),
-        &grader.variables,
+        (&starters.graded, &starters.with_solved_imports, selection.argument()),
+        &setup::test_variables(&selection.lab, first_seed),
     ));
+    let batch_digest = digest(&(&setup_digest, &standard));
+
+    // This precedes the build, which can take minutes, and can fail or be interrupted.
+    book.prepare_results()?;
+    reuse::mark_changed_uploads(&mut book, &args.out, &starters.given, &batch_digest)?;
+    export::class(&args.out, &book, &book.rows())?;
+
+    let setup =
+        Setup::new(workspace, &selection.lab, starters, args.in_container.as_deref(), &args.private_paths())?;
+    let mut grader = setup.grader(&selection.lab, args.memory, first_seed);
     setup.warm_up(&grader)?;
     let solution = reference::solution(&grader, &setup.base, &setup_digest)?;
     time_limits::set(&mut grader, &solution, args);
@@ -137,12 +148,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         grader: &grader,
         class_uploads: &class_uploads,
         selection: &selection,
-        given: &setup.given,
+        given: &setup.starters.given,
         first_seed,
         standard: &standard,
         commit: workspace.commit_variable().map(|(_, commit)| commit),
         out: &args.out,
-        setup_digest: &digest(&(&setup_digest, &standard)),
+        setup_digest: &batch_digest,
     };
     let mut book = batch.grade(&setup.base, args.jobs(), book)?;
     book.accept(&accepted)?;

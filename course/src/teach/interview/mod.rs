@@ -25,7 +25,7 @@ use crate::teach::exam;
 use crate::teach::grade::download::upload::Upload;
 use crate::teach::grade::download::uploads;
 use crate::teach::grade::execution::grader::Grader;
-use crate::teach::grade::execution::setup::Setup;
+use crate::teach::grade::execution::setup::{Setup, Starters};
 use crate::teach::grade::execution::slot::Slot;
 use crate::teach::grade::hashing::digest;
 use crate::teach::grade::isolation::fault;
@@ -92,7 +92,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     files::create_dir(&args.out)?;
 
     let private_paths: [&Path; 2] = [&args.submissions, &args.out];
-    let setup = Setup::new(workspace, &selection.lab, args.in_container.as_deref(), &private_paths)?;
+    let starters = Starters::of(workspace, &selection.lab)?;
+    let setup =
+        Setup::new(workspace, &selection.lab, starters, args.in_container.as_deref(), &private_paths)?;
     let grader = setup.grader(&selection.lab, MEMORY_LIMIT_MB, None);
     setup.warm_up(&grader)?;
     let imports_labs = graded_starter::has_imports(workspace, &selection.lab)?;
@@ -101,7 +103,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         args,
         selection: &selection,
         grader: &grader,
-        given: &setup.given,
+        given: &setup.starters.given,
         imports_labs,
         top_level,
         topics,

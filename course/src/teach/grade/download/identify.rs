@@ -22,7 +22,7 @@ pub struct KnownClass {
     pub labs: Vec<String>,
     /// The names of the accounts on the roster and in earlier results, by their platform and ID.
     names: BTreeMap<(Platform, String), Vec<String>>,
-    /// The names of the rows in earlier results.
+    /// The [normalized](account::normalized) names of the rows in earlier results.
     pub rows: Vec<String>,
     /// The false Canvas accounts in the names of those rows, such as `lab_7` in `lab_7_1001_anna`.
     false_accounts: BTreeSet<String>,
@@ -43,7 +43,7 @@ impl KnownClass {
         let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
         for row in ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten() {
             let student = row["student"].as_str().unwrap_or_default();
-            self.rows.push(student.to_owned());
+            self.rows.push(account::normalized(student));
             if let Ok(account) = serde_json::from_value(row["account"].clone()) {
                 self.add_account(&account);
             }

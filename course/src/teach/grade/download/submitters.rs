@@ -116,11 +116,11 @@ fn from_classroom50(mut students: Roster, listing: &mut Vec<PathBuf>) -> Vec<Upl
     for clone in clones {
         let username = students.without_prefix(&clone);
         if let Some(member) =
-            students.members.iter().find(|member| member.account.id.eq_ignore_ascii_case(username))
+            students.members.iter().find(|member| member.account.id.eq_ignore_ascii_case(&username))
             && let Some(path) = take(listing, &clone)
         {
             let name = member.account.name.clone();
-            let submitter = Submitter { name, id: username.to_owned(), email: member.email.clone() };
+            let submitter = Submitter { name, id: username, email: member.email.clone() };
             // Without an ID, the row is identified by the clone's name, as it is if the index is missing.
             let account =
                 Account { id: String::new(), submitters: vec![submitter], ..member.account.clone() };

@@ -5,7 +5,7 @@ use super::file_kinds::is_os_metadata;
 use super::identify::{KnownClass, platform_names};
 use super::{archive, submitters};
 use crate::teach::grade::download::upload::{Upload, UploadedFile, name_of, numbered, upload_order};
-use crate::teach::grade::platform::account::{self, DownloadName, Platform, StudentKey};
+use crate::teach::grade::platform::account::{self, DownloadName, Platform, StudentKey, normalized};
 use anyhow::{Context, Result, bail};
 use course_run::lab::Folder;
 use simnet::text::warn;
@@ -69,7 +69,7 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
 fn is_named_like_a_row(path: &Path, entries: &[PathBuf], known: &KnownClass) -> bool {
     let name = name_of(path);
     let student = archive::stem(&name).unwrap_or(&name);
-    known.rows.iter().any(|row| row == student)
+    known.rows.contains(&normalized(student))
         && (has_sources(entries, known) || possible_uploads(entries).len() == 1)
 }
 
@@ -146,7 +146,7 @@ fn is_student_dir(dir: &Path, entries: &[PathBuf], known: &KnownClass) -> bool {
         return true;
     }
     let name = name_of(dir);
-    if account::parse(&name).is_some() || known.rows.contains(&name) {
+    if account::parse(&name).is_some() || known.rows.contains(&normalized(&name)) {
         return true;
     }
     possible_uploads(entries).len() <= 1 && !entries.iter().any(|entry| entry.is_dir())
@@ -245,12 +245,12 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Result<Vec<Upload
         .iter()
         .enumerate()
         .rev()
-        .map(|(position, upload)| (upload.student.clone(), position))
+        .map(|(position, upload)| (normalized(&upload.student), position))
         .collect();
     for (student, paths) in with_repeated_uploads_merged(named) {
         let upload = upload_without_account(student, paths);
         // An instructor may add a directory with a student's label, for files that arrived in another way.
-        match positions.get(&upload.student) {
+        match positions.get(&normalized(&upload.student)) {
             Some(&earlier) => uploads[earlier].append(upload),
             None => uploads.push(upload),
         }
@@ -285,11 +285,13 @@ fn upload_without_account(student: String, mut paths: Vec<PathBuf>) -> Upload {
 }
 
 /// Treats `anna (1)` as a repeated upload of `anna` if that exists too. Otherwise the number may be a team's.
+/// Names that differ only in their Unicode normal form are merged too.
 fn with_repeated_uploads_merged(named: BTreeMap<String, Vec<PathBuf>>) -> BTreeMap<String, Vec<PathBuf>> {
+    let spellings: BTreeMap<String, &String> = named.keys().map(|name| (normalized(name), name)).collect();
     let mut students: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
     for (name, paths) in &named {
         let (first, _) = numbered(name);
-        let student = if named.contains_key(first) { first } else { name };
+        let student = *spellings.get(&normalized(first)).unwrap_or(&spellings[&normalized(name)]);
         students.entry(student.to_owned()).or_default().extend(paths.iter().cloned());
     }
     students

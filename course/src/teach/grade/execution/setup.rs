@@ -22,16 +22,31 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A lab's built starter, against which submissions are compiled.
-pub struct Setup {
-    /// The lab's working directory, which holds the slots and the compiler's cache.
-    pub base: PathBuf,
+/// The versions of a lab's starter that grading uses.
+pub struct Starters {
     /// The starter's files, as they were handed out.
     pub given: Tree,
     /// The starter in which the labs that this lab depends on are solved.
     pub with_solved_imports: Tree,
     /// The starter with its tests rewritten for the grading harness.
     pub graded: Tree,
+}
+
+impl Starters {
+    /// Derives the starters of `lab`, without building anything.
+    pub fn of(workspace: &Workspace, lab: &Lab) -> Result<Self> {
+        let given = derive_starter(workspace, lab, &[])?;
+        let graded = grader::with_programs(&given, lab)?;
+        Ok(Starters { given, with_solved_imports: starter_with_solved_imports(workspace, lab)?, graded })
+    }
+}
+
+/// A lab's built starter, against which submissions are compiled.
+pub struct Setup {
+    /// The lab's working directory, which holds the slots and the compiler's cache.
+    pub base: PathBuf,
+    /// The sources that were built.
+    pub starters: Starters,
     isolation: Isolation,
     plan: Plan,
     /// Keeps other commands out of the working directory.
@@ -46,6 +61,7 @@ impl Setup {
     pub fn new(
         workspace: &Workspace,
         lab: &Lab,
+        starters: Starters,
         in_container: Option<&Path>,
         private_paths: &[&Path],
     ) -> Result<Self> {
@@ -63,11 +79,9 @@ impl Setup {
         }
 
         let base = folder.join(&lab.folder.name);
-        let given = derive_starter(workspace, lab, &[])?;
-        let with_solved_imports = starter_with_solved_imports(workspace, lab)?;
-        let uses_program = !bugs::uses_program(&given, lab).is_empty();
+        let uses_program = !bugs::uses_program(&starters.given, lab).is_empty();
         let build = SharedBuild::in_dir(&folder);
-        build.switch_to(workspace, lab, &with_solved_imports)?;
+        build.switch_to(workspace, lab, &starters.with_solved_imports)?;
         if isolation == Isolation::Container {
             hide_solutions(&folder, &build, &base)?;
             let next = "install Rust in a world-readable directory, such as RUSTUP_HOME=/usr/local/rustup";
@@ -78,32 +92,15 @@ impl Setup {
             "Building", lab.folder.name
         ));
         let plan = Plan::make(&build.starter, &build.target, lab, uses_program)?;
-        let graded = grader::with_programs(&given, lab)?;
-        Ok(Setup { base, given, with_solved_imports, graded, isolation, plan, _lock: lock })
+        Ok(Setup { base, starters, isolation, plan, _lock: lock })
     }
 
     /// Returns a grader with generous time limits, which do not depend on the reference solution yet.
     pub fn grader<'a>(&'a self, lab: &'a Lab, memory_mb: u64, first_seed: Option<u64>) -> Grader<'a> {
-        let mut variables = vec![
-            (
-                PROPTEST_SEED.0.to_owned(),
-                std::env::var(PROPTEST_SEED.0).unwrap_or_else(|_| PROPTEST_SEED.1.to_owned()),
-            ),
-            (PROPTEST_NO_PERSISTENCE.0.to_owned(), PROPTEST_NO_PERSISTENCE.1.to_owned()),
-            (OPTIONAL_COVERAGE.0.to_owned(), OPTIONAL_COVERAGE.1.to_owned()),
-            (FAIL_ON_UNREAD_VIOLATION.0.to_owned(), FAIL_ON_UNREAD_VIOLATION.1.to_owned()),
-        ];
-        if let Some(seed) = first_seed {
-            variables.push((seeds::VARIABLE.to_owned(), seed.to_string()));
-        }
-        if lab.sheet.external_limit.is_some() {
-            // The logs and traces of such a lab could exceed the sandbox's limit on file sizes.
-            variables.push(("SIMNET_KEPT".to_owned(), "0".to_owned()));
-        }
         Grader {
             lab,
             plan: &self.plan,
-            starter: &self.graded,
+            starter: &self.starters.graded,
             isolation: self.isolation,
             limits: Limits {
                 cpu_ms: 60_000,
@@ -118,7 +115,7 @@ impl Setup {
             reduced_times: BTreeMap::new(),
             total: Duration::from_secs(1_800),
             external_limits: None,
-            variables,
+            variables: test_variables(lab, first_seed),
         }
     }
 
@@ -126,7 +123,7 @@ impl Setup {
     pub fn warm_up(&self, grader: &Grader) -> Result<()> {
         // The incremental cache is valid only for the same starter and the same rustc arguments.
         let digest_file = self.base.join("notes.txt");
-        let current_digest = digest(&(&self.with_solved_imports, &self.plan.library.arguments));
+        let current_digest = digest(&(&self.starters.with_solved_imports, &self.plan.library.arguments));
         if fs::read_to_string(&digest_file).ok().as_ref() != Some(&current_digest) {
             let slot = Slot::new(&self.base, 0, self.isolation)?;
             fault::with_retries("the starter", || grader.warm_up(&slot))?;
@@ -134,6 +131,27 @@ impl Setup {
         }
         Ok(())
     }
+}
+
+/// Returns the environment variables that every test gets.
+pub fn test_variables(lab: &Lab, first_seed: Option<u64>) -> Vec<(String, String)> {
+    let mut variables = vec![
+        (
+            PROPTEST_SEED.0.to_owned(),
+            std::env::var(PROPTEST_SEED.0).unwrap_or_else(|_| PROPTEST_SEED.1.to_owned()),
+        ),
+        (PROPTEST_NO_PERSISTENCE.0.to_owned(), PROPTEST_NO_PERSISTENCE.1.to_owned()),
+        (OPTIONAL_COVERAGE.0.to_owned(), OPTIONAL_COVERAGE.1.to_owned()),
+        (FAIL_ON_UNREAD_VIOLATION.0.to_owned(), FAIL_ON_UNREAD_VIOLATION.1.to_owned()),
+    ];
+    if let Some(seed) = first_seed {
+        variables.push((seeds::VARIABLE.to_owned(), seed.to_string()));
+    }
+    if lab.sheet.external_limit.is_some() {
+        // The logs and traces of such a lab could exceed the sandbox's limit on file sizes.
+        variables.push(("SIMNET_KEPT".to_owned(), "0".to_owned()));
+    }
+    variables
 }
 
 /// Makes the starter and the working directories of the other labs in `dir` readable only by root. Those labs may have

@@ -124,7 +124,13 @@ impl Gradebook<'_> {
             };
 
             // A saved roster may show a grade that an import has replaced since.
-            let previous = if self.has_new_grades || self.overwrite { shown.max(exported) } else { exported };
+            let previous = if self.is_new_download && current.is_some() {
+                shown
+            } else if self.has_new_grades || self.overwrite {
+                shown.max(exported)
+            } else {
+                exported
+            };
             let lowered_from = previous.filter(|previous| *previous > points);
             export.scores.push(ExportedScore { row, account, points, since, lowered_from });
         }
@@ -157,6 +163,7 @@ impl Gradebook<'_> {
             self.history.forget_replaced(&member.account, grade);
         }
         self.history.download = download;
+        self.is_new_download = true;
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 
 use super::super::write;
 use super::Gradebook;
-use crate::teach::grade::platform::account::StudentKey;
+use crate::teach::grade::platform::account::{StudentKey, normalized};
 use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::{Result, bail};
 use simnet::text::{quoted, warn};
@@ -37,12 +37,13 @@ impl Gradebook<'_> {
     }
 
     fn is_upload_of(&self, score: &SubmissionScore, student: &str) -> bool {
-        if score.student == student || score.has_id(student) {
+        let is_student = |name: &str| normalized(name) == normalized(student);
+        if is_student(&score.student) || score.has_id(student) {
             return true;
         }
         let Some(roster) = &self.roster else { return false };
         let owners = roster.owners(&score.student, score.account.as_ref());
-        owners.iter().any(|member| member.account.label() == student || member.account.id == student)
+        owners.iter().any(|member| is_student(&member.account.label()) || is_student(&member.account.id))
     }
 
     /// Records that the scores of these uploads are exported as they are.

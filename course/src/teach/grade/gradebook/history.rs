@@ -117,5 +117,5 @@ impl History {
 
 /// Returns the rows of a CSV file, or none if it cannot be read.
 fn csv_rows(path: &Path) -> Vec<Vec<String>> {
-    files::read(path).and_then(|text| spreadsheet::rows(&text)).unwrap_or_default()
+    files::read(path).map(|text| spreadsheet::saved_rows(&text)).unwrap_or_default()
 }

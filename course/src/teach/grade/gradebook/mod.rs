@@ -76,6 +76,8 @@ pub struct Gradebook<'a> {
     pub imports_labs: bool,
     /// Whether the roster's grades were given in this run, and so are assumed to be the platform's current ones.
     has_new_grades: bool,
+    /// Whether no earlier run was given this download of the grades, so that it shows the effect of every import.
+    is_new_download: bool,
     /// The scores that earlier runs exported.
     history: History,
     /// The total of each row after the last run, by its name.
@@ -152,6 +154,7 @@ impl<'a> Gradebook<'a> {
             standard: Standard::default(),
             imports_labs: false,
             has_new_grades,
+            is_new_download: false,
             history: if has_results { History::read(&saved_dir) } else { History::default() },
             saved_dir,
             earlier_totals: stored::totals(&earlier),
@@ -262,6 +265,14 @@ impl<'a> Gradebook<'a> {
         write::json_or_remove(&self.out.join(saved::MANUAL_POINTS), &self.manual, self.manual.is_empty())
     }
 
+    /// Records that `upload` has no score until it is graded. The files of the student's earlier result stay.
+    pub fn mark_waiting(&mut self, upload: &Upload) -> Result<()> {
+        let record = NotGraded::new(upload, self.selection, WAITING.to_owned());
+        write::json(&write::student_dir(self.out, &upload.student).join(not_graded::FILE), &record)?;
+        self.insert(record.into_row(self.selection));
+        Ok(())
+    }
+
     /// Adds a score, which replaces the student's earlier one.
     pub fn insert(&mut self, score: SubmissionScore) {
         self.scores.insert(score.key(), score);
@@ -271,11 +282,6 @@ impl<'a> Gradebook<'a> {
     pub fn graded_uploads(&self) -> usize {
         let scores = self.uploads.iter().filter_map(|upload| self.scores.get(&upload.key()));
         scores.filter(|score| score.not_graded.is_none()).count()
-    }
-
-    /// Returns the latest score of the student who has submitted `upload`.
-    pub fn score_of(&self, upload: &Upload) -> Option<&SubmissionScore> {
-        self.scores.get(&upload.key())
     }
 
     /// Returns the score of each upload by its name, without the roster's remarks for the instructor.
@@ -399,7 +405,12 @@ impl<'a> Gradebook<'a> {
                 scores.iter().any(|score| score.points == score.possible && score.open_doubts().is_none());
             scores.sort_by_key(|score| {
                 let is_held_back = score.open_doubts().is_some();
-                (is_held_back != has_full_points, score.datetime.clone(), score.points)
+                (
+                    is_held_back != has_full_points,
+                    score.datetime.clone(),
+                    score.not_graded.is_some(),
+                    score.points,
+                )
             });
             let Some(mut row) = scores.pop() else {
                 rows.push(self.absent_row(member));
@@ -510,7 +521,7 @@ fn row_of(member: &Member, score: &SubmissionScore, roster: &Roster) -> Submissi
     }
 
     let group = simplified(&member.group);
-    let is_named_after_group = group == name || group == simplified(roster.without_prefix(&score.student));
+    let is_named_after_group = group == name || group == simplified(&roster.without_prefix(&score.student));
     let is_group = submitters.len() > 1 || (!group.is_empty() && is_named_after_group);
     if is_group {
         row.student = member.account.label();

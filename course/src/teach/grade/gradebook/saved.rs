@@ -23,13 +23,13 @@ pub const FILES: [&str; 3] = [MANUAL_POINTS, ROSTER, SUPPLEMENT];
 pub fn read_roster(dir: &Path, given: Option<Roster>) -> Result<Option<Roster>> {
     let mut roster = match given {
         Some(roster) => roster,
-        None if dir.join(ROSTER).is_file() => Roster::read(&dir.join(ROSTER))?,
+        None if dir.join(ROSTER).is_file() => Roster::read_saved(&dir.join(ROSTER))?,
         None => return Ok(None),
     };
     for name in [ROSTER, SUPPLEMENT] {
         let path = dir.join(name);
         if roster.needs_supplement() && path.is_file() {
-            roster.supplement_with(Roster::read(&path)?);
+            roster.supplement_with(Roster::read_saved(&path)?);
         }
     }
     Ok(Some(roster))

@@ -4,7 +4,7 @@ use super::super::write;
 use crate::learn::selection::Selection;
 use crate::teach::grade::download::identify::{KnownClass, platform_names};
 use crate::teach::grade::download::upload::{Upload, name_of};
-use crate::teach::grade::platform::account::StudentKey;
+use crate::teach::grade::platform::account::{StudentKey, normalized};
 use crate::teach::grade::platform::points::Points;
 use crate::teach::grade::scores::not_graded::{self, NotGraded};
 use crate::teach::grade::scores::score::SubmissionScore;
@@ -66,8 +66,11 @@ pub fn selection_in(results: &Value) -> Option<&str> {
 /// Gives each upload without an account that of the earlier result with its name, so that a directory such as
 /// `leeanna_1001` regrades that student.
 pub fn restore_accounts(out: &Path, uploads: &mut [Upload]) {
+    let folders = files::entries(&out.join(write::STUDENTS));
+    let by_name: BTreeMap<_, _> =
+        folders.iter().map(|folder| (normalized(&name_of(folder)), folder)).collect();
     for upload in uploads.iter_mut().filter(|upload| upload.account.is_none()) {
-        let folder = write::student_dir(out, &upload.student);
+        let Some(folder) = by_name.get(&normalized(&upload.student)) else { continue };
         if let Some(earlier) = files::read_json::<SubmissionScore>(&folder.join("marks.json")) {
             upload.account = earlier.account;
         } else if let Some(earlier) = files::read_json::<NotGraded>(&folder.join(not_graded::FILE)) {
@@ -121,7 +124,7 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
     }
 
     // A student's later result replaces an earlier one in the map.
-    scores.sort_by_key(|score| (score.datetime.clone(), score.points));
+    scores.sort_by_key(|score| (score.datetime.clone(), score.not_graded.is_some(), score.points));
     scores.into_iter().map(|score| (score.key(), score)).collect()
 }
 

@@ -4,6 +4,7 @@ mod exports;
 mod feedback;
 mod hosted;
 mod manual;
+mod names;
 mod replaced;
 
 use super::*;

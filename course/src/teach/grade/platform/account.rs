@@ -12,6 +12,7 @@
 //! of the group. Older Moodle versions repeat the files for each member instead.
 
 use serde::{Deserialize, Serialize};
+use unicode_normalization::UnicodeNormalization;
 
 /// The system that assigned a student's ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -71,11 +72,17 @@ pub struct Attachment {
 /// What distinguishes one student from another: the platform's ID if there is one, or else the name.
 pub type StudentKey = (Option<Platform>, String);
 
+/// Returns the form in which names are compared, which is the same for all four Unicode normal forms. For example,
+/// macOS may store `ë` in a file name as `e` and a combining accent.
+pub fn normalized(name: &str) -> String {
+    name.nfkc().collect()
+}
+
 /// Returns the key of the student with this name and account.
 pub fn key(student: &str, account: Option<&Account>) -> StudentKey {
     match account {
-        Some(account) if !account.id.is_empty() => (Some(account.platform), account.id.clone()),
-        _ => (None, student.to_owned()),
+        Some(account) if !account.id.is_empty() => (Some(account.platform), normalized(&account.id)),
+        _ => (None, normalized(student)),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Records the submissions that have no score, because the machine failed or the run was interrupted.
 //!
-//! The record keeps a later run from listing the student as absent. It is never used in place of grading.
+//! The record keeps a later run from listing the student as absent, or from exporting the result of an earlier
+//! upload. It is never used in place of grading.
 
 use super::score::SubmissionScore;
 use super::timestamp;

@@ -12,7 +12,7 @@
 //! RESULTS/exported.json    the scores that have been in canvas.csv or moodle.csv
 //! RESULTS/students/NAME/   index.html (the student's report), marks.json,
 //!                          gradescope.json, classroom50.json, github-output.txt;
-//!                          or only not-graded.json
+//!                          not-graded.json, which takes precedence over those
 //! ```
 
 mod classroom50;
@@ -60,6 +60,11 @@ pub fn not_graded(dir: &Path, record: &NotGraded) -> Result<()> {
 /// `out`.
 pub fn student_dir(out: &Path, name: &str) -> PathBuf {
     out.join(STUDENTS).join(name)
+}
+
+/// Reads the result in a student's directory, even if a newer upload waits to be graded.
+pub fn stored_score(out: &Path, name: &str) -> Option<SubmissionScore> {
+    course_run::workspace::files::read_json(&student_dir(out, name).join("marks.json"))
 }
 
 /// Turns a name from the roster, which may contain any character, into a single file name.

@@ -34,9 +34,10 @@ enum Step {
     /// Relaxes the test of Part B, or undoes that.
     ChangeTest,
     Interrupt,
+    InterruptBuild,
 }
 
-const STEPS: [Step; 7] = [
+const STEPS: [Step; 8] = [
     Step::GradeClass,
     Step::LateUpload,
     Step::ManualPoints,
@@ -44,6 +45,7 @@ const STEPS: [Step; 7] = [
     Step::Accept,
     Step::ChangeTest,
     Step::Interrupt,
+    Step::InterruptBuild,
 ];
 
 struct Term {
@@ -129,6 +131,10 @@ impl Term {
                 self.change_test();
                 (Vec::new(), true)
             }
+            Step::InterruptBuild => {
+                self.interrupt_build(students[0], &students[1..]);
+                (Vec::new(), true)
+            }
             Step::Interrupt => {
                 self.interrupt(students[0].min(students[1]), students[0].max(students[1]));
                 (Vec::new(), true)
@@ -192,20 +198,46 @@ impl Term {
         let (from, to) = if *is_relaxed { ("got <= 1", "got == 0") } else { ("got == 0", "got <= 1") };
         self.class.course.replace("01-counter/tests/part_b_undo.rs", from, to);
         *is_relaxed = !*is_relaxed;
+        for assignment in &mut self.assignments {
+            assignment.course_version += 1;
+        }
     }
 
     /// Kills a run once it has graded the student `first`, and before it has graded `second`.
     fn interrupt(&mut self, first: u32, second: u32) {
         let download = self.download(&[first]);
         self.upload(second, Work::Endless);
+        self.grade_until(download, "(1 of 2)");
+    }
+
+    /// Kills a run while it builds the starter. Its download has new work of `changed`, and the old work of `others`.
+    fn interrupt_build(&mut self, changed: u32, others: &[u32]) {
+        let download = self.download(&[]);
+        self.upload(changed, Work::Endless);
+        for &student in others {
+            if let Some(work) = self.assignment().reusable_work(student) {
+                self.upload(student, work);
+            }
+        }
+        let marks = self.class.path(&format!("results/students/{}_{changed}/marks.json", name(changed)));
+        let earlier = if self.is_at_top(self.week) { fs::read(&marks).ok() } else { None };
+
+        self.grade_until(download, "Building the starter");
+
+        assert!(earlier.is_none() || fs::read(&marks).ok() == earlier, "{marks} has changed");
+        assert!(!self.class.result("canvas.csv").contains(&format!(",{changed},")));
+    }
+
+    /// Grades `download`, and kills the run once it has printed the `words`.
+    fn grade_until(&mut self, download: String, words: &str) {
         let mut command = self.command(vec![download, "--jobs=1".to_owned()], true);
         let mut run = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
 
         let mut lines = BufReader::new(run.stderr.take().unwrap()).lines();
-        let has_graded_one = lines.any(|line| line.unwrap().ends_with("(1 of 2)"));
+        let has_printed = lines.any(|line| line.unwrap().contains(words));
         run.kill().unwrap();
         run.wait().unwrap();
-        assert!(has_graded_one, "the run has ended by itself");
+        assert!(has_printed, "the run has ended by itself");
     }
 
     fn command(&mut self, flags: Vec<String>, has_roster: bool) -> std::process::Command {

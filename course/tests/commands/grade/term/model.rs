@@ -1,6 +1,6 @@
 //! A model of one assignment's grades, without files, caches or a history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The points of each of the two parts.
 const TEST_POINTS: u32 = 3;
@@ -29,6 +29,7 @@ pub enum Work {
 struct Submission {
     work: Work,
     was_test_relaxed: bool,
+    course_version: u32,
     is_accepted: bool,
 }
 
@@ -50,6 +51,8 @@ pub struct Assignment {
     title: &'static str,
     /// Whether the course has the relaxed version of its test now.
     pub is_test_relaxed: bool,
+    /// The number of changes to the tests of any part.
+    pub course_version: u32,
     pub manual: BTreeMap<u32, u32>,
     /// The column that has those points.
     pub manual_column: &'static str,
@@ -58,6 +61,8 @@ pub struct Assignment {
     /// The grades on the last roster that was passed to `grade`.
     pub roster: BTreeMap<u32, u32>,
     submissions: BTreeMap<u32, Submission>,
+    /// The students whose latest upload has not been graded. Their earlier submission is kept, but does not count.
+    waiting: BTreeSet<u32>,
 }
 
 impl Assignment {
@@ -92,19 +97,36 @@ impl Assignment {
     }
 
     pub fn submit(&mut self, student: u32, work: Work) {
-        let earlier = self.submissions.get(&student);
-        if work == Work::Endless && earlier.is_some() {
+        if work == Work::Endless {
+            self.waiting.insert(student);
             return;
         }
+        self.waiting.remove(&student);
+        let earlier = self.submissions.get(&student);
         let is_accepted = earlier.is_some_and(|earlier| earlier.work == work && earlier.is_accepted);
-        self.submissions
-            .insert(student, Submission { work, was_test_relaxed: self.is_test_relaxed, is_accepted });
+        self.submissions.insert(
+            student,
+            Submission {
+                work,
+                was_test_relaxed: self.is_test_relaxed,
+                course_version: self.course_version,
+                is_accepted,
+            },
+        );
+    }
+
+    /// Returns the work of `student` if it has a result that a new run can reuse.
+    pub fn reusable_work(&self, student: u32) -> Option<Work> {
+        let submission = self.submissions.get(&student)?;
+        let is_current = submission.course_version == self.course_version && !self.waiting.contains(&student);
+        if is_current { Some(submission.work) } else { None }
     }
 
     /// Accepts a doubtful upload, and returns its student.
     pub fn accept_one(&mut self) -> Option<u32> {
         for (student, submission) in &mut self.submissions {
-            if submission.work == Work::Doubtful && !submission.is_accepted {
+            if submission.work == Work::Doubtful && !submission.is_accepted && !self.waiting.contains(student)
+            {
                 submission.is_accepted = true;
                 return Some(*student);
             }
@@ -113,11 +135,13 @@ impl Assignment {
     }
 
     pub fn expected(&self, student: u32) -> Expected {
+        if self.waiting.contains(&student) {
+            return Expected::LeftOut("error: not graded");
+        }
         let Some(submission) = self.submissions.get(&student) else {
             return Expected::Absent(self.scaled(student, 0));
         };
         match submission.work {
-            Work::Endless => Expected::LeftOut("error: not graded"),
             _ if submission.was_test_relaxed != self.is_test_relaxed => Expected::LeftOut("error: outdated"),
             Work::Doubtful if !submission.is_accepted => Expected::LeftOut("is held back"),
             _ if self.roster.get(&student) == Some(&ENTERED_GRADE) => {

@@ -123,3 +123,17 @@ fn each_published_column_other_than_comment_is_named() {
         assert_eq!(columns, ["notes", "Reason"]);
     }
 }
+
+#[test]
+fn only_a_grade_that_a_new_roster_shows_can_be_lowered() {
+    for (shown, expected_warnings) in [("", 0), ("10", 1)] {
+        let results = Results::new();
+        results.grade(&[("leeanna_1001_5_a.zip", 6)], Some(CANVAS), Some("Paxos")).unwrap();
+        let roster = CANVAS.replace("alee,A,", &format!("alee,B,{shown}"));
+
+        let flags = Flags { roster: Some(&roster), manual: Some("id,late\n1001,-3\n"), ..Flags::default() };
+        let warnings = results.run(&[], flags).unwrap().concat();
+
+        assert_eq!(warnings.matches("lowers the grade").count(), expected_warnings, "{warnings}");
+    }
+}

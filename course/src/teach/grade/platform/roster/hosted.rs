@@ -1,7 +1,7 @@
 //! Matches the uploads from Classroom 50 and Gradescope, which do not have the roster's IDs.
 
 use super::{Member, Roster, simplified};
-use crate::teach::grade::platform::account::{Platform, Submitter};
+use crate::teach::grade::platform::account::{Platform, Submitter, normalized};
 use std::collections::BTreeSet;
 
 /// The length from which a student number is looked up in all columns. A shorter one could equal a grade.
@@ -12,8 +12,9 @@ impl Roster {
     ///
     /// A username may contain hyphens too, so the prefix is the one after which the most names are on the roster.
     pub fn find_common_prefix(&mut self, uploads: &BTreeSet<String>) {
+        let uploads: Vec<String> = uploads.iter().map(|name| normalized(name)).collect();
         let mut prefixes = BTreeSet::new();
-        for name in uploads {
+        for name in &uploads {
             prefixes.extend(name.match_indices('-').map(|(at, _)| &name[..=at]));
         }
 
@@ -35,8 +36,9 @@ impl Roster {
     }
 
     /// Returns the name of an upload without the [common prefix](Self::find_common_prefix).
-    pub fn without_prefix<'a>(&self, upload: &'a str) -> &'a str {
-        upload.strip_prefix(&self.prefix).unwrap_or(upload)
+    pub fn without_prefix(&self, upload: &str) -> String {
+        let upload = normalized(upload);
+        upload.strip_prefix(&self.prefix).unwrap_or(&upload).to_owned()
     }
 
     /// Returns the student who agrees best with `submitter`, unless none agrees or several agree equally well.

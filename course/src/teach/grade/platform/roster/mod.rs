@@ -5,7 +5,7 @@ mod hosted;
 mod index;
 pub mod parse;
 
-use super::account::{Account, Platform};
+use super::account::{Account, Platform, normalized};
 use super::points::Points;
 use anyhow::{Context, Result, bail};
 pub use encoding::read_text;
@@ -61,7 +61,7 @@ impl Member {
 
     /// Whether a cell of the student's row equals `text`, apart from its case.
     fn has_cell(&self, text: &str) -> bool {
-        self.cells.values().any(|cell| cell.eq_ignore_ascii_case(text))
+        self.cells.values().any(|cell| normalized(cell).eq_ignore_ascii_case(&normalized(text)))
     }
 
     /// Returns the [`simplified`] names that refer to this student or to the student's group.
@@ -104,7 +104,11 @@ impl Default for Worksheet {
 
 /// Reduces a name to its lowercase letters and digits, as Canvas does in file names.
 pub fn simplified(name: &str) -> String {
-    name.chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+    normalized(name)
+        .chars()
+        .filter(|character| character.is_alphanumeric())
+        .flat_map(char::to_lowercase)
+        .collect()
 }
 
 /// Whether the name of an upload contains a word of a student's name. Initials do not count.
@@ -118,9 +122,18 @@ pub fn is_named_after(upload: &str, student: &str) -> bool {
 impl Roster {
     /// Reads a roster, whichever spreadsheet saved it.
     pub fn read(path: &Path) -> Result<Self> {
+        Self::read_with(path, parse::roster)
+    }
+
+    /// Reads the copy of a roster in the results, which a release with fewer checks may have accepted.
+    pub fn read_saved(path: &Path) -> Result<Self> {
+        Self::read_with(path, parse::saved_roster)
+    }
+
+    fn read_with(path: &Path, parse: fn(&str) -> Result<Self>) -> Result<Self> {
         let text = read_text(path).context("the roster must be a CSV file")?;
         let mut roster =
-            parse::roster(&text).with_context(|| format!("cannot use {} as a roster", path.display()))?;
+            parse(&text).with_context(|| format!("cannot use {} as a roster", path.display()))?;
         roster.modified = path.metadata().and_then(|metadata| metadata.modified()).ok();
         Ok(roster)
     }
@@ -190,7 +203,7 @@ impl Roster {
 
         let found = self.owners_by_name_or_id(student, account);
         if found.is_empty() && account.is_none() {
-            return self.owners_by_name_or_id(self.without_prefix(student), None);
+            return self.owners_by_name_or_id(&self.without_prefix(student), None);
         }
         found
     }
@@ -262,6 +275,8 @@ impl Roster {
 
 /// Whether an assignment's `header`, such as `Lab 7 (4711)`, equals `title` with or without the ID. An ID is a number.
 pub fn has_title(header: &str, title: &str) -> bool {
+    let header = normalized(header);
+    let title = &normalized(title);
     if header.eq_ignore_ascii_case(title) {
         return true;
     }

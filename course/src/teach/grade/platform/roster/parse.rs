@@ -46,6 +46,8 @@ pub struct Row {
     pub cells: Vec<String>,
     /// The row as the file has it.
     record: Record,
+    /// Whether the row is in a copy that the tool has saved, whose quotation marks are not checked.
+    is_saved: bool,
 }
 
 impl Row {
@@ -82,7 +84,7 @@ impl Row {
 
     /// Fails if the name or ID in `column` has a line break. Two stray quotation marks have then joined several rows.
     pub fn check_single_line(&self, column: usize) -> Result<()> {
-        if self.get(column).contains(['\n', '\r']) {
+        if !self.is_saved && self.get(column).contains(['\n', '\r']) {
             bail!(
                 "a name or an ID continues on the next line; next: close its quotation mark, or remove the line break"
             );
@@ -93,7 +95,7 @@ impl Row {
 
 /// Fails if a cell of `rows` has a wrong quotation mark.
 pub fn check_quotes(rows: &[Row]) -> Result<()> {
-    rows.iter().try_for_each(|row| row.record.check_quotes())
+    rows.iter().filter(|row| !row.is_saved).try_for_each(|row| row.record.check_quotes())
 }
 
 /// A candidate for the header, and the rows below it.
@@ -114,7 +116,20 @@ struct Columns {
 
 /// Parses the text of a roster.
 pub fn roster(text: &str) -> Result<Roster> {
+    from_candidates(text, SEPARATORS.map(|separator| rows(text, separator)))
+}
+
+/// Like [`roster`], but takes a cell with a wrong quotation mark as it was typed.
+pub fn saved_roster(text: &str) -> Result<Roster> {
     let mut candidates = SEPARATORS.map(|separator| rows(text, separator));
+    for row in candidates.iter_mut().flatten() {
+        row.is_saved = true;
+    }
+    from_candidates(text, candidates)
+}
+
+/// Parses a roster from the rows that each separator splits its `text` into.
+fn from_candidates(text: &str, mut candidates: [Vec<Row>; SEPARATORS.len()]) -> Result<Roster> {
     // The right separator splits the file into the most cells.
     candidates.sort_by_key(|rows| std::cmp::Reverse(rows.iter().map(|row| row.cells.len()).sum::<usize>()));
 
@@ -166,7 +181,7 @@ pub fn rows(text: &str, separator: char) -> Vec<Row> {
     let mut rows = Vec::new();
     for record in spreadsheet::records(text, separator) {
         let cells = record.cells.iter().map(|cell| cleaned(cell)).collect();
-        let row = Row { line: record.line, cells, record };
+        let row = Row { line: record.line, cells, record, is_saved: false };
         let is_blank = row.cells.iter().all(String::is_empty);
         if !is_blank && !row.get(0).starts_with("# ") {
             rows.push(row);
@@ -297,7 +312,7 @@ impl<'a> Table<'a> {
     }
 
     /// Recognizes a worksheet in another language by its cells. Its columns are the identifier, the name, any
-    /// profile fields, the status, the group if there is one, the grade, the maximum grade, and later the two
+    /// profile fields, the status, the group if there is one, the grade, the maximum grade or the scale, and later the two
     /// modification times.
     fn translated_worksheet(&self) -> Option<(Columns, Worksheet)> {
         let first = self.rows.first()?;
@@ -307,10 +322,13 @@ impl<'a> Table<'a> {
         }
 
         let modified = (4..self.header.cells.len()).rfind(|column| self.cells(*column).all(is_time))?;
-        // The maximum grade is the same number in every row.
-        let max = (3..modified).rfind(|column| {
-            Points::parse(first.get(*column)).is_some() && self.distinct_cells(*column) == 1
-        })?;
+        // Every row has the same maximum grade, or else the same scale, with one label per line. A text that a
+        // student has typed may have lines too, but it follows the time of the submission.
+        let mut constant = (3..modified).filter(|column| self.distinct_cells(*column) == 1);
+        let scale = constant
+            .clone()
+            .find(|column| first.get(*column).contains('\n') && !is_time(first.get(column - 1)));
+        let max = scale.or(constant.rfind(|column| Points::parse(first.get(*column)).is_some()))?;
         let submitted = match (max + 1..modified).find(|column| self.cells(*column).all(is_time)) {
             Some(column) => self.header.get(column).to_owned(),
             None => Worksheet::default().submitted,
@@ -318,11 +336,11 @@ impl<'a> Table<'a> {
 
         let worksheet = Worksheet {
             submitted,
-            uses_scale: false,
+            uses_scale: scale.is_some(),
             identifier: self.header.get(0).to_owned(),
             grade: self.header.get(max - 1).to_owned(),
             modified: self.header.get(modified).to_owned(),
-            max_grade: Points::parse(first.get(max)),
+            max_grade: if scale.is_some() { None } else { Points::parse(first.get(max)) },
         };
         Some((self.translated_columns(max), worksheet))
     }
@@ -547,8 +565,11 @@ mod tests {
             submitted: "Abgabe".to_owned(),
             uses_scale: false,
         };
-        assert_eq!(worksheet, Some(expected));
+        assert_eq!(worksheet, Some(expected.clone()));
         assert_eq!((&*members[1].account.label(), &*members[1].group), ("Ben Bo_12", "Blau"));
+        let with_scale = roster(&text.replace("20,00", "\"nein\nja\"")).unwrap();
+        assert_eq!(with_scale.worksheet, Some(Worksheet { uses_scale: true, max_grade: None, ..expected }));
+        assert!(with_scale.has_groups());
         let without_groups = text.replace("Gruppe;", "").replace("Rot;", "").replace("Blau;", "");
         assert!(!roster(&without_groups).unwrap().has_groups());
     }
@@ -581,6 +602,21 @@ mod tests {
         ] {
             let error = format!("{:#}", roster(text).unwrap_err());
             assert!(error.contains(cause), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn saved_roster_keeps_every_student_despite_its_quotation_marks() {
+        for name in ["\"Bob\" Smith", "\"Smith, Bob\" Jr", "\"Bob", "\"Bob\nSmith\"", "\"Bob\nSmith\" Jr"] {
+            let text = format!("Student,ID,Section\n{name},1,A\nCy,2,A\n\"Lee, Anna\",3,A\n");
+            assert!(roster(&text).is_err(), "{name}");
+
+            let members = saved_roster(&text).unwrap().members;
+            assert_eq!(
+                Vec::from_iter(members.iter().map(|member| &member.account.id)),
+                ["1", "2", "3"],
+                "{name}"
+            );
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Finds the students that a row of manual points names.
 
 use crate::experiment::spreadsheet;
+use crate::teach::grade::platform::account::normalized;
 use crate::teach::grade::platform::roster::{Roster, simplified};
 use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::{Result, bail, ensure};
@@ -23,11 +24,11 @@ impl<'a> Class<'a> {
     pub fn new(rows: &'a [SubmissionScore], roster: Option<&'a Roster>) -> Self {
         let [mut by_student, mut by_id, mut by_name]: [Positions; 3] = Default::default();
         for (position, row) in rows.iter().enumerate() {
-            by_student.entry(row.student.clone()).or_default().insert(position);
+            by_student.entry(normalized(&row.student)).or_default().insert(position);
 
             let mut names = vec![simplified(&row.student)];
             if let Some(account) = &row.account {
-                by_id.entry(account.id.clone()).or_default().insert(position);
+                by_id.entry(normalized(&account.id)).or_default().insert(position);
                 names.push(simplified(&account.name));
             }
             if let Some(roster) = roster {
@@ -76,6 +77,7 @@ impl<'a> Class<'a> {
     /// Returns the rows that `name` may refer to. A row's own name is preferred over an ID, and that over the names,
     /// logins and groups of the students.
     fn named(&self, name: &str) -> BTreeSet<usize> {
+        let name = &normalized(name);
         if let Some(exact) = self.by_student.get(name) {
             return exact.clone();
         }

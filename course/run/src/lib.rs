@@ -6,6 +6,7 @@ pub mod failures;
 pub mod kubernetes;
 pub mod lab;
 pub mod limits;
+pub mod link_defaults;
 pub mod links;
 pub mod measures;
 pub mod network;

@@ -17,7 +17,8 @@
 //!
 //! # Peers that fail
 //! The socket receives only whole messages, so a peer that stops in the middle of one looks like any other that
-//! disconnects. A relay closes the connection to a [dead host](simnet::local::dead_host) within 60 s.
+//! disconnects. A relay closes the connection to a [dead host](simnet::local::dead_host) within 60 s, or about
+//! 6 minutes if that host had already stopped reading. Outside Linux, this holds only while no data is unacknowledged.
 //!
 //! # Shutdown
 //! When a program exits, sent messages may still be in the relay, which waits until they are written to the

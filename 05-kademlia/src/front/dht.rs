@@ -375,7 +375,11 @@ impl Dht {
 
 /// Returns whether `seed` certainly leads to the socket that is bound to `own`.
 fn is_own_address(seed: SocketAddr, own: SocketAddr) -> bool {
-    seed == own || (seed.port() == own.port() && seed.ip().is_loopback() && own.ip().is_unspecified())
+    if seed.port() != own.port() || !own.ip().is_unspecified() {
+        return seed == own;
+    }
+    // Only an address of this host can be bound.
+    std::net::UdpSocket::bind((seed.ip(), 0)).is_ok()
 }
 
 /// Opens a UDP socket on `address`.

@@ -151,6 +151,8 @@ impl Zk for Remote {
     }
 
     fn session(&mut self) -> SessionId {
+        // Recipes name their znodes after the session that will create them. The next request reports a failure.
+        let _ = self.replace_ended_session();
         self.session.id().unwrap_or(0)
     }
 }

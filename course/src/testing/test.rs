@@ -193,7 +193,7 @@ fn page(workspace: &Workspace, lab: &Lab, part: Option<&Part>, tests: &[Graded],
     for test in tests {
         let skipped = match (&test.verdict, &test.skipped_check) {
             (Verdict::Skipped(reason), _) => {
-                &format!("skipped on this platform, which costs no points: {reason}")
+                &format!("skipped on this platform, which costs no points here: {reason}")
             }
             (_, Some(line)) => line,
             _ => continue,

@@ -33,7 +33,7 @@ fn solved_starter(course: &Fixture, parent: &tempfile::TempDir) -> PathBuf {
 #[test]
 fn test_and_next_give_full_points() {
     let course = course();
-    let note = "part_b_undo_is_exact was skipped on this platform, which costs no points: needs Plan 9";
+    let note = "part_b_undo_is_exact was skipped on this platform, which costs no points here: needs Plan 9";
     let partly = "part_a_begins_at_zero was partly skipped on this machine: it has no abacus";
     course.course(&["test", "01"]).expect(0, &["3/3  skipped", note, partly, "all 6 points"]);
     course.course(&["next", "01"]).expect(0, &["all 6 points"]);

@@ -268,7 +268,17 @@ fn changes_a_measure(points: &Points<'_>, sweep: &Sweep) -> bool {
 
 /// Returns the lines that follow a study's table.
 pub fn report(notes: &[Note]) -> String {
-    notes.iter().map(|note| format!("warning: {}\n", note.line())).collect()
+    let mut text = String::new();
+    for line in notes.iter().map(Note::line) {
+        match line.split_once("ends with: | ") {
+            // A program's output is easier to find on lines of its own.
+            Some((problem, output)) => {
+                text += &format!("warning: {problem}ends with:\n  {}\n", output.replace(" | ", "\n  "))
+            }
+            None => text += &format!("warning: {line}\n"),
+        }
+    }
+    text
 }
 
 /// Returns the value of `notes` in a study's JSON report.

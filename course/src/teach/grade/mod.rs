@@ -131,6 +131,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     ));
     let batch_digest = digest(&(&setup_digest, &standard));
 
+    // A machine without a sandbox must not mark uploads, because it could never grade them.
+    Isolation::find(args.in_container.is_some())?;
+
     // This precedes the build, which can take minutes, and can fail or be interrupted.
     book.prepare_results()?;
     reuse::mark_changed_uploads(&mut book, &args.out, &starters.given, &batch_digest)?;

@@ -235,7 +235,7 @@ class Page(unittest.TestCase):
     def check_latencies(self) -> None:
         """A record crosses 2 links to the broker and 2 to a client, which takes at least 4 delays."""
         points = (WORKSPACE / "target/delay.lp").read_text(encoding="utf-8").splitlines()
-        # Each of 4 delays has 59 records after the first: one append each, and a delivery to 1 or to 4 subscribers.
+        # Each of 4 delays measures 59 records: one append each, and a delivery to 1 or to 4 subscribers.
         self.assertEqual(len(points), 4 * 59 * ((1 + 1) + (1 + 4)))
         for point in points:
             delay_ms = re.search(r"topology\.delay=(\d+)ms", point)

@@ -98,7 +98,10 @@ pub fn render(trace: &Trace, options: &Options) -> String {
     let width = options.width.clamp(40, 400);
     let timeline = timeline::build(trace);
     let layout = Layout::of(&timeline, width);
-    let top = title(&trace.header, &timeline, &layout);
+    // A diagram of less than one screen needs its lines for the events.
+    let is_short = options.max_lines.is_some_and(|lines| lines < HEADER_INTERVAL);
+    let title_lines = if is_short { 1 } else { MAX_TITLE_LINES };
+    let top = title(&trace.header, &timeline, &layout, title_lines);
     let names = if timeline.steps.is_empty() { Vec::new() } else { draw::header(&timeline, &layout) };
     let bottom = reminder(&timeline, &layout);
 
@@ -120,7 +123,7 @@ pub fn render(trace: &Trace, options: &Options) -> String {
 }
 
 /// Draws the lines above the diagram: a description of the run, and the legend.
-fn title(header: &Header, timeline: &Timeline, layout: &Layout) -> Vec<Line> {
+fn title(header: &Header, timeline: &Timeline, layout: &Layout, title_lines: usize) -> Vec<Line> {
     let run = if header.run.is_empty() {
         String::new()
     } else {
@@ -131,7 +134,7 @@ fn title(header: &Header, timeline: &Timeline, layout: &Layout) -> Vec<Line> {
         if timeline.steps.is_empty() { vec!["no events".to_owned()] } else { legend(timeline, layout) };
     let mut lines = Vec::new();
     let legend = legend.into_iter().map(|text| (text, Style::Dim));
-    let title = label::Phrase::of(label::clean(&title)).fit_lines(layout.width, MAX_TITLE_LINES);
+    let title = label::Phrase::of(label::clean(&title)).fit_lines(layout.width, title_lines);
     for (text, style) in title.into_iter().map(|text| (text, Style::Bold)).chain(legend) {
         if text.is_empty() {
             continue;

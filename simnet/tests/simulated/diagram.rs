@@ -436,6 +436,34 @@ fn an_empty_trace_has_only_a_title() {
 }
 
 #[test]
+fn a_restart_explains_its_numbers() {
+    let mut run = Run::new("", &["a1"]);
+    run.local(Kind::Restart, "a1", "", json!({"writes": 4, "seed": 99}));
+
+    let drawn = render(&run.trace, &wide(80));
+
+    assert!(drawn.contains("a1 restarts with 4 stored writes (random seed 99)"), "{drawn}");
+}
+
+#[test]
+fn a_short_diagram_has_one_line_each_for_its_title_and_its_names() {
+    let mut run = Run::new(&"long title ".repeat(20), &["n1", "n2", "n3", "n4", "client"]);
+    run.start_all();
+    // Each narrower layout truncates fewer of these messages.
+    for length in 1..80 {
+        run.at(length).send(length, "n1", "n2", "Ping", json!("x".repeat(length as usize))).deliver(length);
+    }
+
+    let short = render(&run.trace, &Options { max_lines: Some(20), ..wide(100) });
+    let whole = render(&run.trace, &wide(100));
+
+    let names_share_a_line =
+        |drawn: &str| drawn.lines().any(|line| line.contains("n3") && line.contains("n4"));
+    assert!(names_share_a_line(&short) && !names_share_a_line(&whole), "{short}{whole}");
+    assert_eq!(short.lines().filter(|line| line.contains("title")).count(), 1, "{short}");
+}
+
+#[test]
 fn a_long_run_shows_its_head_and_its_tail() {
     let mut run = gossip(5, 60);
     run.local(Kind::Partition, "", "", json!([["node0"], ["node1"]]));

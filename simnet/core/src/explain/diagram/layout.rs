@@ -113,26 +113,32 @@ impl Layout {
         if layout.description_start * 100 <= width * MAX_EXCERPT_COLUMNS_PERCENT { layout } else { list }
     }
 
-    /// Chooses the most detailed layout that fits in `width` columns.
-    pub(super) fn of(timeline: &Timeline, width: usize) -> Self {
+    /// Chooses the most detailed layout that fits in `width` columns. If the diagram `is_short`, the node names
+    /// get as few lines as possible.
+    pub(super) fn of(timeline: &Timeline, width: usize, is_short: bool) -> Self {
         let list = Layout::list(timeline, width);
         let all: Vec<Node> = (0..timeline.roster.names.len()).collect();
-        if let Some(layout) = list.with_columns(timeline, &all) {
+        if let Some(layout) = list.with_columns(timeline, &all, is_short) {
             return layout;
         }
 
         // If there is not enough space for all nodes, try again without the idle ones.
         let busy: Vec<Node> = all.iter().copied().filter(|&node| is_busy(timeline, node)).collect();
-        list.with_columns(timeline, &busy).unwrap_or(list)
+        list.with_columns(timeline, &busy, is_short).unwrap_or(list)
     }
 
     /// Returns this layout with a column for each of `nodes`, or `None` if they do not fit.
-    fn with_columns(&self, timeline: &Timeline, nodes: &[Node]) -> Option<Self> {
+    fn with_columns(&self, timeline: &Timeline, nodes: &[Node], is_short: bool) -> Option<Self> {
         let mut widest_first = Vec::new();
         for label_detail in [LabelDetail::All, LabelDetail::Name, LabelDetail::Nothing] {
             for spacing in self.spacings_for(timeline, nodes, label_detail) {
                 widest_first.push(self.with_spacing(timeline, nodes, label_detail, spacing));
             }
+        }
+
+        if is_short {
+            let fewest = widest_first.iter().map(|layout| layout.header_lines(&timeline.roster)).min()?;
+            widest_first.retain(|layout| layout.header_lines(&timeline.roster) == fewest);
         }
 
         // This is the first layout that truncates few descriptions, or else the one that truncates the fewest.

@@ -97,9 +97,9 @@ const MAX_TITLE_LINES: usize = 4;
 pub fn render(trace: &Trace, options: &Options) -> String {
     let width = options.width.clamp(40, 400);
     let timeline = timeline::build(trace);
-    let layout = Layout::of(&timeline, width);
     // A diagram of less than one screen needs its lines for the events.
     let is_short = options.max_lines.is_some_and(|lines| lines < HEADER_INTERVAL);
+    let layout = Layout::of(&timeline, width, is_short);
     let title_lines = if is_short { 1 } else { MAX_TITLE_LINES };
     let top = title(&trace.header, &timeline, &layout, title_lines);
     let names = if timeline.steps.is_empty() { Vec::new() } else { draw::header(&timeline, &layout) };

@@ -4,6 +4,7 @@ use super::canvas::Style;
 use super::label::{Phrase, clean, compact, fields, format_record, len, truncate, wrap_lines};
 use crate::explain::trace::{Event, INTERNAL, Kind, Trace};
 use crate::node::{Name, NodeId};
+use crate::text::plural;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -463,9 +464,10 @@ impl<'a> Builder<'a> {
     /// Builds the action for an event that concerns a single node.
     fn action(&self, event: &Event) -> Action {
         let name = name(event.name.as_ref(), "");
-        // The body of a restart is only for the replay of a live run.
-        let body =
-            if event.kind == Kind::Restart { String::new() } else { fields(&name, event.body.as_ref()) };
+        let body = match &event.body {
+            Some(body) if event.kind == Kind::Restart => restart_details(body),
+            body => fields(&name, body.as_ref()),
+        };
         let why = why(event);
         let because = if why.is_empty() { String::new() } else { format!("({why})") };
         let phrase_with = |word: &str| Phrase {
@@ -613,4 +615,16 @@ fn name(name: Option<&Name>, otherwise: &str) -> String {
 /// empty string if it has none.
 fn why(event: &Event) -> String {
     event.why.as_deref().map(clean).unwrap_or_default()
+}
+
+/// Describes what a live node restarts with, as in `with 4 stored writes (random seed 7)`.
+fn restart_details(body: &Value) -> String {
+    let mut parts = Vec::new();
+    if let Some(writes) = body["writes"].as_u64() {
+        parts.push(format!("with {}", plural(writes, "stored write")));
+    }
+    if let Some(seed) = body["seed"].as_u64() {
+        parts.push(format!("(random seed {seed})"));
+    }
+    parts.join(" ")
 }

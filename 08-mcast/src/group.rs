@@ -22,9 +22,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
-use tokio::task::JoinHandle;
 use tokio::task::coop::unconstrained;
-use tokio::time::sleep;
+use tokio::task::{JoinHandle, yield_now};
+use tokio::time::{Instant, sleep};
 
 /// The packet size, in bytes, that ZeroMQ assumes when it computes the size of a window.
 const PACKET_BYTES: u64 = 1_500;
@@ -34,6 +34,8 @@ const MAX_UNSENT_BYTES: u64 = 1 << 20;
 const MAX_UNSENT_MESSAGES: u64 = 10_000;
 /// The size of a receiver's queue of unread messages, in bytes.
 const MAX_UNREAD_BYTES: usize = 64 << 20;
+/// How often [`Group::recv`] yields although messages are queued, so that the caller's timers and signals still work.
+const YIELD_INTERVAL: Duration = Duration::from_millis(100);
 /// The number of source path messages (SPMs) with which a source announces itself before it sends its first data.
 const ANNOUNCEMENTS: u32 = 16;
 /// The placeholder node id that stands for all other members of the group.
@@ -127,6 +129,7 @@ pub struct Group {
     reported_failures: u64,
     deliveries: mpsc::UnboundedReceiver<Delivery>,
     ignored_datagrams: Arc<AtomicU64>,
+    yielded_at: Instant,
     /// Dropping this sender stops the node.
     keep_running: Option<oneshot::Sender<()>>,
     task: JoinHandle<Result<Report, NodeError>>,
@@ -209,6 +212,7 @@ impl Group {
             reported_failures: 0,
             deliveries,
             ignored_datagrams,
+            yielded_at: Instant::now(),
             keep_running: Some(keep_running),
             task,
             task_result: None,
@@ -294,7 +298,11 @@ impl Group {
                 "a source cannot receive; next: open another handle with Role::Receiver",
             ));
         }
-        // Otherwise tokio would make this task yield after every 128 messages, and a busy node would fill the queue.
+        if self.yielded_at.elapsed() >= YIELD_INTERVAL {
+            self.yielded_at = Instant::now();
+            yield_now().await;
+        }
+        // By default, tokio would make this task yield after every 128 messages, and a busy node would fill the queue.
         match unconstrained(self.deliveries.recv()).await {
             Some(delivery) => delivery.result,
             None => Err(self.exit_error().await),

@@ -49,3 +49,25 @@ async fn full_source_waits_and_stops_when_dropped() {
     drop(source);
     wait_for("the port is free", || UdpSocket::bind(("127.0.0.1", port)).ok());
 }
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: multicast on the loopback interface")]
+#[allow(clippy::disallowed_methods, reason = "the program is slower than its node")]
+async fn queued_messages_do_not_starve_a_timer() {
+    let endpoint = endpoint(reserve_ports(1));
+    let mut receiver = Group::open(Role::Receiver, &endpoint).unwrap();
+    let mut source = Group::open(Role::Source, &endpoint).unwrap();
+    // These messages share one packet, so they are queued together.
+    let count = 200;
+    source.send_batch(vec![vec![Data::from(vec![7])]; count]).await.unwrap();
+    timeout(TIMEOUT, receiver.recv()).await.unwrap().unwrap();
+
+    let read_slowly = async {
+        for _ in 1..count {
+            receiver.recv().await.unwrap();
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    };
+
+    assert!(timeout(Duration::from_millis(1), read_slowly).await.is_err());
+}

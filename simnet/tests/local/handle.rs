@@ -8,7 +8,9 @@ use simnet::test_kit::{reserve_ports, wait_for};
 use simnet::{Cluster, Context, Message, NodeId, Observe, Process};
 use std::io::ErrorKind;
 use std::net::TcpListener;
+use std::time::Duration;
 use tokio::sync::mpsc;
+use tokio::time::timeout;
 
 const PROGRAM: NodeId = NodeId(1);
 
@@ -81,6 +83,24 @@ async fn unread_outputs_are_bounded() {
     );
     requests.send(Request::Output { text: "later".to_string(), copies: 1 }).await.unwrap();
     assert_eq!(node.recv().await.unwrap(), "later");
+}
+
+#[tokio::test]
+#[allow(clippy::disallowed_methods, reason = "the program is slower than its node")]
+async fn queued_outputs_do_not_starve_a_timer() {
+    let (mut node, requests) = start(reserve_ports(1)).await;
+    let copies = 1_000;
+    requests.send(Request::Output { text: "x".to_string(), copies }).await.unwrap();
+    node.recv().await.unwrap();
+
+    let read_slowly = async {
+        for _ in 1..copies {
+            node.recv().await.unwrap();
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    };
+
+    assert!(timeout(Duration::from_millis(1), read_slowly).await.is_err());
 }
 
 #[tokio::test]

@@ -16,14 +16,18 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
-use tokio::task::JoinHandle;
 use tokio::task::coop::unconstrained;
+use tokio::task::{JoinHandle, yield_now};
+use tokio::time::Instant;
 
 /// The program's name in the data directory, which must never change.
 const PROGRAM: &str = "simnet::local::NodeHandle";
 /// The maximum total size of the outputs that wait for [`NodeHandle::recv`], in bytes.
 const MAX_UNREAD_BYTES: usize = 16 << 20;
+/// How often [`NodeHandle::recv`] yields although outputs are queued, so that the caller's timers and signals still work.
+const YIELD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// One running node of a [`Cluster`], whose outputs have the type `O`. It exchanges messages with the other nodes over
 /// TCP, and they may run in the same program or in others.
@@ -34,6 +38,7 @@ const MAX_UNREAD_BYTES: usize = 16 << 20;
 #[derive(Debug)]
 pub struct NodeHandle<O> {
     outputs: mpsc::UnboundedReceiver<Queued<O>>,
+    yielded_at: Instant,
     /// Dropping this sender stops the node.
     keep_running: Option<oneshot::Sender<()>>,
     /// The node's task, until its result has been returned.
@@ -136,7 +141,12 @@ impl<O: Clone + Serialize + Send + Sync + 'static> NodeHandle<O> {
             Ok(())
         });
 
-        let mut handle = NodeHandle { outputs, keep_running: Some(keep_running), task: Some(task) };
+        let mut handle = NodeHandle {
+            outputs,
+            yielded_at: Instant::now(),
+            keep_running: Some(keep_running),
+            task: Some(task),
+        };
         if started.await.is_err() {
             handle.join().await?;
         }
@@ -151,7 +161,11 @@ impl<O: Clone + Serialize + Send + Sync + 'static> NodeHandle<O> {
     /// A node does not wait for its program, so it discards new outputs while 16 MiB are unread. In their place, this
     /// method returns one [`NodeError::Io`] of the kind [`ErrorKind::QuotaExceeded`], and later calls continue.
     pub async fn recv(&mut self) -> Result<O, NodeError> {
-        // Otherwise tokio would make this task yield after every 128 outputs, and a busy node would fill the queue.
+        if self.yielded_at.elapsed() >= YIELD_INTERVAL {
+            self.yielded_at = Instant::now();
+            yield_now().await;
+        }
+        // By default, tokio would make this task yield after every 128 outputs, and a busy node would fill the queue.
         match unconstrained(self.outputs.recv()).await {
             Some(Queued::Output { output, .. }) => Ok(output),
             Some(Queued::Gap) => {

@@ -17,8 +17,9 @@ use std::time::Duration;
 ///
 /// A background thread sends pings and reconnects, so even an idle client keeps its session, its ephemeral znodes and its
 /// watches across a restart of a server that has `--data`. If the session expires nevertheless, [`Zk::session`] returns 0,
-/// one call fails with [`Error::SessionExpired`], and the call after that opens a new session. Dropping the client closes
-/// its session.
+/// one call fails with [`Error::SessionExpired`], and the call after that opens a new session. That can also be
+/// [`Zk::session`], which then blocks. Whenever it returns 0, the next request fails with [`Error::SessionExpired`].
+/// Dropping the client closes its session.
 ///
 /// # In an async program
 ///
@@ -151,8 +152,11 @@ impl Zk for Remote {
     }
 
     fn session(&mut self) -> SessionId {
-        // Recipes name their znodes after the session that will create them. The next request reports a failure.
-        let _ = self.replace_ended_session();
+        // Recipes name their znodes after the session that will create them. Without one, the next request must fail,
+        // because it could otherwise create a znode whose name starts with 0, like that of another client.
+        if self.replace_ended_session().is_err() {
+            self.is_end_reported = false;
+        }
         self.session.id().unwrap_or(0)
     }
 }

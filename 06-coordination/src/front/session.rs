@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::front::connection::{Connection, IO_TIMEOUT};
 use crate::front::wire::{self, ServerFrame};
 use crate::message::{Granted, Handshake};
-use crate::request::{Change, Event, Request, Response, SavedWatches, SessionId, Zxid};
+use crate::request::{Change, Event, EventType, Request, Response, SavedWatches, SessionId, Zxid};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
@@ -301,7 +301,7 @@ impl State {
     fn handle_frame(&mut self, frame: ServerFrame<'_>) {
         match frame {
             ServerFrame::Event(event) => {
-                self.watches.fired(&event.path);
+                self.forget_fired_watches(&event);
                 self.events.push(event);
             }
             ServerFrame::Answer { xid: PING_XID, result, .. } => {
@@ -320,6 +320,18 @@ impl State {
                     self.record_request(request, reply.is_ok());
                     self.reply = Some(reply);
                 }
+            }
+        }
+    }
+
+    /// Forgets the one-shot watches that `event` has used up. The others on its path must survive a reconnection.
+    fn forget_fired_watches(&mut self, event: &Event) {
+        match event.became {
+            EventType::Deleted => self.watches.fired(&event.path),
+            EventType::ChildrenChanged => self.watches.children.retain(|path| *path != event.path),
+            EventType::Created | EventType::DataChanged => {
+                self.watches.data.retain(|path| *path != event.path);
+                self.watches.missing.retain(|path| *path != event.path);
             }
         }
     }

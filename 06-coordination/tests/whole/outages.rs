@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "the client blocks, so its server runs in another thread")]
 
 use crate::served::Server;
+use coordination::error::Error;
 use coordination::front::remote::Remote;
 use coordination::front::wire;
 use coordination::message::Granted;
@@ -80,6 +81,47 @@ fn idle_client_resumes_its_session_after_a_restart() {
     wait_for("the session is resumed", || second.program.log().find("session 0x1 resumed by 127.0.0.1"));
     second.connect().set("/member", b"new", -1).unwrap();
     assert_eq!(wait_for("the watch fires", || idle.news().pop()).path, "/member");
+}
+
+#[test]
+fn watch_that_has_not_fired_survives_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = ["--data", directory.path().to_str().unwrap()];
+    let first = Server::start_on_reserved_port(&flags);
+    let port = first.port().to_string();
+    let mut watcher = first.connect();
+    watcher.ensure("/group").unwrap();
+    watcher.get_and_watch("/group").unwrap();
+    watcher.children_and_watch("/group").unwrap();
+    watcher.set("/group", b"new", -1).unwrap();
+    assert_eq!(watcher.wait_for("/group").unwrap().became, EventType::DataChanged);
+
+    drop(first);
+    let second = Server::start(&port, &flags);
+    second.connect().ensure("/group/member").unwrap();
+
+    let event = wait_for("the child watch fires", || watcher.news().pop());
+    assert_eq!(event.became, EventType::ChildrenChanged);
+}
+
+#[test]
+fn no_request_succeeds_after_the_session_id_0() {
+    // A server without a data directory forgets its sessions when it restarts.
+    let first = Server::start_on_reserved_port(&[]);
+    let port = first.port().to_string();
+    let mut remote = first.connect();
+    drop(first);
+    let second = Server::start(&port, &[]);
+    wait_for("the client learns of the expiry", || (remote.session() == 0).then_some(()));
+    assert_eq!(remote.exists("/"), Err(Error::SessionExpired.into()));
+
+    drop(second);
+    assert_eq!(remote.session(), 0);
+    let _third = Server::start(&port, &[]);
+
+    assert_eq!(remote.exists("/"), Err(Error::SessionExpired.into()));
+    assert_ne!(remote.session(), 0);
+    assert!(remote.exists("/").is_ok());
 }
 
 #[test]

@@ -108,7 +108,9 @@ impl Batch<'_> {
                     warn(format_args!("{:>12} {}: {} {count}", "Not graded", upload.student, record.reason));
                     // On a full disk, the files of a submission that failed could prevent writing the results.
                     slot.clear()?;
-                    write::not_graded(&write::student_dir(self.out, &upload.student), &record)?;
+                    let folder = write::student_dir(self.out, &upload.student);
+                    write::remove_reports(&folder)?;
+                    write::not_graded(&folder, &record)?;
                     book.insert(record.into_row(self.selection));
                 }
             }

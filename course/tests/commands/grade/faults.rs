@@ -24,6 +24,9 @@ const RUN_CHILD: &str = r#"
     let mut child = std::process::Command::new(&arguments[0]);
     assert!(child.args(&arguments[1..]).env("IS_CHILD", "1").status().unwrap().success());"#;
 
+/// An item that keeps the compiler busy for long enough to be seen.
+const SLOW: &str = "pub const SLOW: u32 = { let mut n = 0; while n < 300_000 { n += 1; } n };";
+
 /// Returns the IDs of all descendants of the process `pid`.
 fn descendants(pid: i32) -> Vec<i32> {
     let mut found = Vec::new();
@@ -146,9 +149,7 @@ fn a_compiler_that_is_always_killed_leaves_no_score_until_the_command_is_repeate
     let class = Class::new();
     let right = class.course.read(FILE);
     class.submit("ada_1001_51_counter.rs", &right);
-    // The constant keeps the compiler busy for long enough to be seen.
-    let slow = "pub const SLOW: u32 = { let mut n = 0; while n < 300_000 { n += 1; } n };";
-    class.submit("ben_1002_52_counter.rs", &format!("{right}\n{slow}\n"));
+    class.submit("ben_1002_52_counter.rs", &format!("{right}\n{SLOW}\n"));
 
     let result = class.grade_disturbed(|pid| {
         if compiles_slow_submission(pid) {
@@ -169,11 +170,34 @@ fn a_compiler_that_is_always_killed_leaves_no_score_until_the_command_is_repeate
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn a_failed_regrade_keeps_the_old_result_but_does_not_export_it() {
+    require_sandbox();
+    let class = Class::new();
+    let right = class.course.read(FILE);
+    class.submit("ada_1001_51_counter.rs", &right);
+    class.submit("ben_1002_52_counter.rs", &right);
+    class.grade(&["--lab", "1", "--limit", "60"]).expect(0, &["2 submissions"]);
+    let old_result = class.result("students/ben_1002/marks.json");
+
+    class.submit("ben_1002_52_counter.rs", &format!("{right}\n{SLOW}\n"));
+    let result = class.grade_disturbed(|pid| {
+        if compiles_slow_submission(pid) {
+            kill(pid);
+        }
+    });
+
+    result.expect(3, &["not graded: the compiler did not finish"]);
+    assert_eq!(class.result("students/ben_1002/marks.json"), old_result);
+    assert!(!Path::new(&class.path("results/students/ben_1002/index.html")).exists());
+    assert!(!class.result("canvas.csv").contains("ben"));
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn a_killed_compiler_or_an_unreadable_upload_leaves_no_interview_sheet_until_the_command_is_repeated() {
     require_sandbox();
     let class = Class::new();
-    let slow = "pub const SLOW: u32 = { let mut n = 0; while n < 300_000 { n += 1; } n };";
-    class.submit(&format!("ada/{FILE}"), &format!("{}\n{slow}\n", class.course.read(FILE)));
+    class.submit(&format!("ada/{FILE}"), &format!("{}\n{SLOW}\n", class.course.read(FILE)));
     let submissions = class.path("class");
     let results = class.path("results");
     let arguments = ["interview", &submissions, "--out", &results, "--jobs", "1"];

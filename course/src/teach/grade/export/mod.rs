@@ -7,8 +7,8 @@ pub(crate) mod table;
 use crate::teach::grade::gradebook::{Gradebook, history};
 use crate::teach::grade::scores::score::SubmissionScore;
 use crate::teach::grade::write::{
-    STUDENT_FILES, directory_name, json_or_remove, junit, pretty_json, remove, report, reports_archive,
-    student, student_dir, write_atomically,
+    directory_name, json_or_remove, junit, pretty_json, remove_reports, report, reports_archive, student,
+    student_dir, write_atomically,
 };
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -67,9 +67,7 @@ fn not_graded_row(row: &SubmissionScore) -> Value {
 /// instructor has entered something for them.
 pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {
     for student in book.superseded_uploads() {
-        for file in STUDENT_FILES.into_iter().filter(|file| *file != "marks.json") {
-            remove(&student_dir(out, student).join(file))?;
-        }
+        remove_reports(&student_dir(out, student))?;
     }
 
     for score in book.current_scores() {

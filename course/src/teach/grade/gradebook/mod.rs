@@ -16,7 +16,7 @@ use super::platform::account::{Account, Platform, StudentKey};
 use super::platform::points::Points;
 use super::platform::roster::{Member, Roster, Worksheet, is_named_after, simplified};
 use super::scores::manual::ManualPoints;
-use super::scores::not_graded::{self, NotGraded};
+use super::scores::not_graded::NotGraded;
 use super::scores::score::{FIRST_FORMAT_WITH_SOLVED_IMPORTS, HELD_BACK, SubmissionScore};
 use super::scores::standard::Standard;
 use super::write;
@@ -257,7 +257,7 @@ impl<'a> Gradebook<'a> {
             }
             if earlier.not_graded.is_some() {
                 let record = NotGraded::new(upload, self.selection, WAITING.to_owned());
-                write::json(&to.join(not_graded::FILE), &record)?;
+                write::not_graded(&to, &record)?;
             }
         }
 
@@ -268,7 +268,7 @@ impl<'a> Gradebook<'a> {
     /// Records that `upload` has no score until it is graded. The files of the student's earlier result stay.
     pub fn mark_waiting(&mut self, upload: &Upload) -> Result<()> {
         let record = NotGraded::new(upload, self.selection, WAITING.to_owned());
-        write::json(&write::student_dir(self.out, &upload.student).join(not_graded::FILE), &record)?;
+        write::not_graded(&write::student_dir(self.out, &upload.student), &record)?;
         self.insert(record.into_row(self.selection));
         Ok(())
     }

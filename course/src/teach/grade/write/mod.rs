@@ -38,9 +38,8 @@ pub const CLASS_FILES: [&str; 7] =
 /// The directory that has a subdirectory for each student.
 pub const STUDENTS: &str = "students";
 
-/// The files in the directory of a graded student.
-pub(crate) const STUDENT_FILES: [&str; 5] =
-    ["marks.json", "index.html", "gradescope.json", "classroom50.json", "github-output.txt"];
+/// The files in the directory of a graded student, besides `marks.json`.
+const REPORT_FILES: [&str; 4] = ["index.html", "gradescope.json", "classroom50.json", "github-output.txt"];
 
 /// Writes the files of one student that show manual points.
 pub(crate) fn report(dir: &Path, selection: &Selection, score: &SubmissionScore) -> Result<()> {
@@ -48,12 +47,18 @@ pub(crate) fn report(dir: &Path, selection: &Selection, score: &SubmissionScore)
     json(&dir.join("gradescope.json"), &gradescope::value(score))
 }
 
-/// Replaces a student's results, which are out of date, with the record of a failed attempt.
+/// Records that a student has no score. The files of an earlier result stay, but no longer count.
 pub fn not_graded(dir: &Path, record: &NotGraded) -> Result<()> {
-    for file in STUDENT_FILES {
+    json(&dir.join(not_graded::FILE), record)
+}
+
+/// Removes a student's reports, so that nobody hands out a score that no longer counts. `marks.json` stays, and they can
+/// be written again from it.
+pub fn remove_reports(dir: &Path) -> Result<()> {
+    for file in REPORT_FILES {
         remove(&dir.join(file))?;
     }
-    json(&dir.join(not_graded::FILE), record)
+    Ok(())
 }
 
 /// Returns the directory for a student's results. `name` is a single file name, so the path cannot escape

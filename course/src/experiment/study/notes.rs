@@ -314,6 +314,16 @@ mod tests {
     }
 
     #[test]
+    fn output_of_a_program_gets_lines_of_its_own() {
+        let text = "b1 exited; its output ends with: | first | second".to_owned();
+        let note = Note { text, runs: 1, all_runs: 1, only_with: Vec::new(), condition: String::new() };
+
+        let printed = report(&[note]);
+
+        assert!(printed.contains("ends with:\n  first\n  second"), "{printed}");
+    }
+
+    #[test]
     fn problem_is_stated_once_with_each_of_its_quantities() {
         let notes = [
             "skipping faults[0] (at 5s: crash a1, disk kept), because it is late",

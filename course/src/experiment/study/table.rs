@@ -387,13 +387,15 @@ struct Column {
 }
 
 /// Places the columns with these `names`, of which the first `measures` are measures, under the `saved` headings. A new
-/// measure follows the last saved one, and any other new column comes last.
-fn layout(names: &[String], measures: usize, saved: &[String]) -> Vec<Column> {
+/// measure follows the last saved one, and any other new column comes last. The headings of the `generated` columns are
+/// protected against formulas, because they can come from a program's output.
+fn layout(names: &[String], measures: usize, saved: &[String], generated: &BTreeSet<String>) -> Vec<Column> {
     let mut unplaced: BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
     let saved_names = column_names(saved);
     let mut layout = Vec::new();
     for (position, name) in saved_names.iter().enumerate() {
-        let mut heading = spreadsheet::quoted(&saved[position]);
+        let mut heading =
+            if generated.contains(name) { csv::cell(name) } else { spreadsheet::quoted(&saved[position]) };
         let mut value = unplaced.remove(name.as_str());
         // A count becomes decimal once a run has a fraction.
         let decimal = format!("{name}{DECIMAL}");
@@ -413,6 +415,18 @@ fn layout(names: &[String], measures: usize, saved: &[String]) -> Vec<Column> {
         }
     }
     layout
+}
+
+/// Returns the names of the columns in which the tool formats a cell itself, and which are therefore not the user's.
+fn generated_columns(rows: &[Row]) -> BTreeSet<String> {
+    let mut generated = BTreeSet::new();
+    for row in rows {
+        let saved: BTreeSet<&str> = row.saved_cells.iter().map(|cell| cell.column.as_str()).collect();
+        let measures = row.measures.iter().map(|measured| heading(&measured.name, measured.unit));
+        let others = row.others.iter().map(|(column, _)| column.clone());
+        generated.extend(measures.chain(others).filter(|column| !saved.contains(column.as_str())));
+    }
+    generated
 }
 
 impl Columns {
@@ -437,7 +451,7 @@ impl Columns {
         others.sort_by_key(|column| overload::COLUMNS.iter().position(|last| last == column));
         let mut names: Vec<String> = measures.iter().map(|(name, unit)| heading(name, *unit)).collect();
         names.extend_from_slice(&others);
-        let layout = layout(&names, measures.len(), saved_headings);
+        let layout = layout(&names, measures.len(), saved_headings, &generated_columns(rows));
         let measures = measures.into_iter().map(|(name, unit)| (name.to_owned(), unit)).collect();
         Columns { parameters, measures, others, layout }
     }
@@ -572,6 +586,15 @@ mod tests {
 
         let expected = format!("{header}\nsim,1,,held,9,,{own}\nsim,2,,held,6,3,{own}\n");
         assert_eq!(repeat_first_run(&saved, measures), expected);
+    }
+
+    #[test]
+    fn only_the_tools_headings_become_protected() {
+        let saved = "world,seed,commit,result,-put [us],-get,+/-\nsim,1,,held,5,2,7\n";
+        let measures = vec![Measured::new("-get", Unit::Count, 3), Measured::new("-put", Unit::Time, 9)];
+
+        let expected = "world,seed,commit,result,'-put [us],'-get,+/-\nsim,1,,held,9,3,7\n";
+        assert_eq!(repeat_first_run(saved, measures), expected);
     }
 
     #[test]

@@ -143,6 +143,9 @@ impl Dht {
 
     /// Starts a node, which joins the network in the background.
     ///
+    /// `Dht::start(Dht::listening(address))` starts the first node of a new network. Every further node names a running
+    /// one with [`Plan::joining`].
+    ///
     /// # Errors
     /// Fails if the address is in use, or the data directory cannot be used.
     pub async fn start(mut plan: Plan) -> anyhow::Result<Dht> {
@@ -257,6 +260,7 @@ impl Dht {
     /// Fails if bootstrap nodes were given but no node answers. The value may then still be published later. Also fails if
     /// the value is too large for the Python package's protocol, the lookup times out, or the node has stopped.
     pub async fn put(&mut self, key: Id, value: Value) -> anyhow::Result<u32> {
+        gateway::fits(key, &value).map_err(anyhow::Error::msg)?;
         self.wait_for_network().await?;
         let done = self.put_now(key, value).await?;
         self.require_answer(&done)?;
@@ -373,12 +377,12 @@ impl Dht {
     }
 }
 
-/// Returns whether `seed` certainly leads to the socket that is bound to `own`.
+/// Returns whether `seed` leads to the socket that is bound to `own`.
 fn is_own_address(seed: SocketAddr, own: SocketAddr) -> bool {
-    if seed.port() != own.port() || !own.ip().is_unspecified() {
+    if seed.port() != own.port() || !own.ip().is_unspecified() || (seed.is_ipv6() && own.is_ipv4()) {
         return seed == own;
     }
-    // Only an address of this host can be bound.
+    // Only an address of this host can be bound, unless the host has enabled `ip_nonlocal_bind`.
     std::net::UdpSocket::bind((seed.ip(), 0)).is_ok()
 }
 

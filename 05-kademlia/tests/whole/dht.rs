@@ -153,6 +153,28 @@ async fn only_a_first_node_works_alone() {
     assert_eq!(alone.put(Id::of("new"), Value::Int(2)).await.unwrap(), 1);
 }
 
+#[tokio::test]
+async fn node_that_is_its_own_bootstrap_node_works_alone() {
+    for interface in [Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED] {
+        let port = simnet::test_kit::reserve_ports(1);
+        let own_address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        let listen = SocketAddr::from((interface, port));
+        let mut first = Dht::start(Plan { listen, ..plan(&[own_address]) }).await.unwrap();
+
+        assert_eq!(first.put(Id::of("key"), Value::Int(1)).await.unwrap(), 1);
+    }
+}
+
+#[tokio::test]
+async fn oversized_value_is_refused_before_the_join() {
+    let silent = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let mut joiner = Dht::start(plan(&[silent.local_addr().unwrap()])).await.unwrap();
+
+    let error = joiner.put(Id::of("key"), Value::Text("x".repeat(10_000))).await.unwrap_err();
+
+    assert!(error.to_string().contains("bytes"), "{error}");
+}
+
 /// Runs `kademlia` with the arguments `line`, and returns its exit code and its output.
 fn run(line: &[&str]) -> (Option<i32>, String) {
     let done = Command::new(env!("CARGO_BIN_EXE_kademlia")).args(line).output().unwrap();

@@ -15,6 +15,7 @@ use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
 use simnet::lab::operations::Logger;
 use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range, quotient};
+use simnet::text::plural;
 use simnet::trace::Name;
 use simnet::{Chance, Cluster, NodeId, Random, RandomSource, Sim, Swarm, Time};
 use std::fmt;
@@ -160,7 +161,13 @@ impl Roles {
 impl fmt::Display for Roles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} nodes, {} churn per hour, ", self.nodes, self.churn)?;
-        write!(f, "{} values and {} lookups within {}", self.values, self.lookups, self.within)?;
+        write!(
+            f,
+            "{} and {} within {}",
+            plural(self.values, "value"),
+            plural(self.lookups, "lookup"),
+            self.within
+        )?;
         if self.commands > 0 {
             write!(f, ", {} short-lived clients", self.commands)?;
         }

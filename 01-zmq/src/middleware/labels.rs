@@ -50,7 +50,7 @@ fn request(request: &Request) -> String {
 fn response(response: &Response) -> String {
     match response {
         Response::Refused(why) => format!("{why:?}"),
-        Response::Found(providers) if providers.is_empty() => "nobody".to_owned(),
+        Response::Found(providers) if providers.is_empty() => "no publisher".to_owned(),
         Response::Found(providers) => providers.iter().map(provider).collect::<Vec<_>>().join(" "),
         Response::Registered | Response::Ready | Response::Noted | Response::Completed => String::new(),
     }

@@ -119,7 +119,7 @@ impl Subscriber {
         Ok(Subscriber { socket, proxy, limits, max_wait, stream: Stream::default() })
     }
 
-    /// Receives the next message, without verifying it.
+    /// Receives the next message, without verifying it. This method is cancel safe.
     ///
     /// # Errors
     /// If no message arrives within the timeout, or the proxy has disconnected the publisher.

@@ -35,7 +35,7 @@ fn text(browser: &Browser, selector: &str) -> String {
 fn explorer_takes_clicked_steps_highlights_changes_and_branches() {
     let (_explorer, browser) = open(&["10"]);
     assert_eq!(count(&browser, ".pending.mark-timer"), 4, "3 election timers and the client's timer");
-    click(&browser, ".pending[data-choice='1'] .row");
+    click(&browser, ".pending[data-choice='1'] .number");
     assert!(text(&browser, "#where").contains("step 1"));
     execute(&browser, "back");
     click(&browser, "[data-node='m1'] [data-command^='early']");

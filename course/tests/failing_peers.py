@@ -29,6 +29,19 @@ print("subscribed")
 while peer.recv(1 << 20):
     pass
 """
+# A ZeroMQ PULL that completes its handshake with the pipeline's source. When `zmq pipeline worker` says that
+# it is ready, its own READY command may still be in its relay.
+WORKER = r"""
+import socket
+peer = socket.create_connection(("127.0.0.1", 5557))
+greeting = b"\xff" + bytes(8) + b"\x7f\x03\0" + b"NULL".ljust(52, b"\0")
+peer.sendall(greeting + b"\x04\x1a\x05READY\x0bSocket-Type\0\0\0\x04PULL")
+received = b""
+while chunk := peer.recv(1024):
+    received += chunk
+    if b"PUSH" in received:
+        print("connected")
+"""
 # A database on port 8086 that appends the lines that it receives to the file `stored`.
 DATABASE = """
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -155,7 +168,7 @@ class FailingPeers(Case):
         self.start("alpha", "zmq pipeline sink").expect("listening")
         source = self.start("alpha", "zmq pipeline source --workers 2").expect("listening")
 
-        self.stop(self.start("alpha", "zmq pipeline worker --name w1").expect("is ready"))
+        self.stop(self.python("alpha", WORKER).expect("connected"))
 
         source.expect("a worker disconnected")
         self.wait_until(lambda: not self.network.machines["alpha"].run("ss -Htn state close-wait"))

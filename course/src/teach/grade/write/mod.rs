@@ -52,7 +52,7 @@ pub fn not_graded(dir: &Path, record: &NotGraded) -> Result<()> {
     json(&dir.join(not_graded::FILE), record)
 }
 
-/// Removes a student's reports, so that nobody hands out a score that no longer counts. `marks.json` stays, and they can
+/// Removes a student's reports, because they show a score that no longer counts. `marks.json` stays, and they can
 /// be written again from it.
 pub fn remove_reports(dir: &Path) -> Result<()> {
     for file in REPORT_FILES {

@@ -17,8 +17,8 @@ use std::time::Duration;
 ///
 /// A background thread sends pings and reconnects, so even an idle client keeps its session, its ephemeral znodes and its
 /// watches across a restart of a server that has `--data`. If the session expires nevertheless, [`Zk::session`] returns 0,
-/// one call fails with [`Error::SessionExpired`], and the call after that opens a new session. That can also be
-/// [`Zk::session`], which then blocks. Whenever it returns 0, the next request fails with [`Error::SessionExpired`].
+/// one call fails with [`Error::SessionExpired`], and the call after that opens a new session. So [`Zk::session`]
+/// may block while it connects. Whenever it returns 0, the next request fails with [`Error::SessionExpired`].
 /// Dropping the client closes its session.
 ///
 /// # In an async program

@@ -6,13 +6,19 @@
 //! cargo run -p lab-channels --example pipe -- receive 0 127.0.0.1:7301,127.0.0.1:7302
 //! cargo run -p lab-channels --example pipe -- send 1 127.0.0.1:7301,127.0.0.1:7302
 //! ```
+//!
+//! Either end can be started again, because each keeps its copy of the registry in the directory for temporary files.
 
+use anyhow::Context;
 use channels::{Channels, Guarantee, Options, Sending};
 use clap::{Parser, ValueEnum};
+use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// The number of lines that each end buffers.
 const CAPACITY: u32 = 256;
+/// How long the sender tries to deregister at the end of its input.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, ValueEnum)]
 enum Role {
@@ -34,7 +40,7 @@ struct Args {
     nodes: Vec<String>,
 }
 
-async fn send(node: &Channels) -> anyhow::Result<()> {
+async fn send(node: Channels) -> anyhow::Result<()> {
     let sending = Sending { guarantee: Guarantee::AtLeastOnce, capacity: CAPACITY, ..Sending::default() };
     let sender = node.sender::<String>("lines", sending);
     let mut outcomes = JoinSet::new();
@@ -46,6 +52,8 @@ async fn send(node: &Channels) -> anyhow::Result<()> {
         while outcomes.try_join_next().is_some() {}
     }
     outcomes.join_all().await;
+    // Every line has its outcome, so nothing is lost if this times out.
+    node.leave(LEAVE_TIMEOUT).await;
     Ok(())
 }
 
@@ -59,9 +67,12 @@ async fn receive(node: &Channels) -> anyhow::Result<()> {
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let args = Args::parse();
-    let node = Channels::join(args.index, &args.nodes, Options::default()).await?;
+    let address = args.nodes.get(args.index).context("the index is beyond the end of the list")?;
+    let directory = format!("pipe-{}-of-{}-{address}", args.index, args.nodes.len());
+    let data = Some(std::env::temp_dir().join(directory));
+    let node = Channels::join(args.index, &args.nodes, Options { data, ..Options::default() }).await?;
     match args.role {
-        Role::Send => send(&node).await,
+        Role::Send => send(node).await,
         Role::Receive => receive(&node).await,
         Role::Idle => std::future::pending().await,
     }

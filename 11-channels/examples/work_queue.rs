@@ -4,7 +4,7 @@
 //! stop one receiver, the other takes over.
 
 use anyhow::Context;
-use channels::{Channels, Options, Sending};
+use channels::{Channels, Json, Options, Sending};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -23,13 +23,14 @@ async fn main() -> anyhow::Result<()> {
     if me == 0 {
         let jobs = node.sender("jobs", Sending::default());
         for number in 1.. {
-            let receipt = jobs.send(&Job { number }).await?;
+            let receipt = jobs.send(&Json(Job { number })).await?;
             tokio::spawn(async move { println!("job {number}: {}", receipt.outcome().await) });
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
     }
-    let mut jobs = node.receiver::<Job>("jobs", 16);
+    let mut jobs = node.receiver::<Json<Job>>("jobs", 16);
     loop {
-        println!("works on job {}", jobs.recv().await?.number);
+        let Json(job) = jobs.recv().await?;
+        println!("works on job {}", job.number);
     }
 }

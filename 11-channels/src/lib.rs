@@ -59,6 +59,7 @@ use workspace_hack as _;
 
 pub use body::Body;
 pub use deprecated::message::*;
+pub use front::json::Json;
 #[doc(hidden)]
 pub use front::{long, program};
 pub use message::{Guarantee, Outcome, Sending, Spread};

@@ -9,7 +9,7 @@
 //! }
 //! message Envelopes { repeated Envelope envelopes = 1; }
 //! message Envelope { uint32 from = 1; uint64 id = 2; repeated uint64 clock = 3; bytes message = 4; }
-//! message Ask { uint64 key = 1; }
+//! message Ask { uint64 key = 1; bool confirms = 2; }
 //! message Chunk { bytes bytes = 1; }
 //! message Addresses { repeated string list = 1; repeated Joiner joiners = 2; uint32 from = 3; uint32 voters = 4; }
 //! message Joiner { uint32 id = 1; string address = 2; uint64 version = 3; }
@@ -29,7 +29,7 @@ use simnet::NodeId;
 use simnet::local::frame;
 use std::convert::Infallible;
 use std::error::Error;
-use std::future::ready;
+use std::future::{pending, ready};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -84,6 +84,9 @@ struct Envelope {
 struct Ask {
     #[prost(uint64, tag = "1")]
     key: u64,
+    /// Whether the caller wants an empty chunk after the last one, and confirms it by cancelling the call.
+    #[prost(bool, tag = "2")]
+    confirms: bool,
 }
 
 /// A piece of a large message.
@@ -212,7 +215,8 @@ impl ServerStreamingService<Ask> for NodeService {
     type Future = std::future::Ready<Result<Response<Source>, Status>>;
 
     fn call(&mut self, request: Request<Ask>) -> Self::Future {
-        ready(match self.long.take(request.into_inner().key) {
+        let Ask { key, confirms } = request.into_inner();
+        ready(match self.long.take(key, confirms) {
             Some(source) => Ok(Response::new(source)),
             None => Err(Status::not_found(
                 "the message was already fetched or withdrawn, or its sender has restarted",
@@ -248,7 +252,7 @@ impl UnaryService<Callback> for CallbackService {
 pub(crate) struct Transport {
     book: AddressBook,
     queues: Vec<OutgoingQueue>,
-    _tasks: tokio::task::JoinSet<()>,
+    tasks: tokio::task::JoinSet<()>,
 }
 
 impl Transport {
@@ -272,7 +276,8 @@ impl Transport {
             .http2_keepalive_interval(Some(CONNECTION_TIMEOUT))
             .http2_keepalive_timeout(Some(CONNECTION_TIMEOUT))
             .add_service(service)
-            .serve_with_incoming(ReceiverStream::new(inbound));
+            // Only a server with a shutdown signal closes its connections when it is dropped.
+            .serve_with_incoming_shutdown(ReceiverStream::new(inbound), pending());
         tasks.spawn(async {
             if let Err(error) = server.await {
                 eprintln!("the node's gRPC server has failed: {error}");
@@ -290,7 +295,12 @@ impl Transport {
                 tasks.spawn(joining::exchange_periodically(voter.connection, book.clone()));
             }
         }
-        (Transport { book, queues, _tasks: tasks }, arrived)
+        (Transport { book, queues, tasks }, arrived)
+    }
+
+    /// Stops serving, and waits until the listener is closed.
+    pub(crate) async fn close(mut self) {
+        self.tasks.shutdown().await;
     }
 
     /// Queues an envelope for `to`, or drops it if the queue is full or the address is unknown.
@@ -460,7 +470,10 @@ pub(crate) async fn fetch(connection: Channel, key: u64) -> Result<Streaming<Chu
     let mut grpc = tonic::client::Grpc::new(connection);
     grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
     let codec = ProstCodec::<Ask, Chunk>::default();
-    Ok(grpc.server_streaming(Request::new(Ask { key }), path("Fetch"), codec).await?.into_inner())
+    Ok(grpc
+        .server_streaming(Request::new(Ask { key, confirms: true }), path("Fetch"), codec)
+        .await?
+        .into_inner())
 }
 
 /// Sends this node's addresses to another node, and learns and returns that node's.

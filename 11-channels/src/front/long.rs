@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::io::{AsyncRead, AsyncReadExt};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{Stream, StreamExt};
 use tonic::{Status, Streaming};
@@ -37,6 +37,8 @@ struct Offered {
     /// The key of the latest offer.
     last: u64,
     readers: BTreeMap<u64, Box<dyn AsyncRead + Send + Unpin>>,
+    /// Each running fetch holds a receiver of this channel.
+    fetches: watch::Sender<()>,
 }
 
 /// The large messages that a node has offered and that have not been fetched yet.
@@ -46,7 +48,12 @@ pub(crate) struct Offers(Arc<Mutex<Offered>>);
 impl Offers {
     /// Starts at a random key, so that an offer from before a restart does not match a new one.
     pub(crate) fn new() -> Self {
-        Offers(Arc::new(Mutex::new(Offered { last: simnet::lab::fresh_seed(), readers: BTreeMap::new() })))
+        let last = simnet::lab::fresh_seed();
+        Offers(Arc::new(Mutex::new(Offered {
+            last,
+            readers: BTreeMap::new(),
+            fetches: watch::Sender::new(()),
+        })))
     }
 
     /// Registers `reader` as a message that another node can fetch.
@@ -63,13 +70,35 @@ impl Offers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).readers.remove(&key).is_some()
     }
 
+    /// Waits until no fetch is running, and withdraws the remaining offers.
+    pub(crate) async fn finish_fetches(&self) {
+        let fetches = self.0.lock().unwrap_or_else(PoisonError::into_inner).fetches.clone();
+        fetches.closed().await;
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).readers.clear();
+        // A fetch may have started just before its offer would have been withdrawn.
+        fetches.closed().await;
+    }
+
     /// Starts streaming the large message that was registered under `key`. Returns `None` if the key is
     /// unknown or the message was already fetched.
-    pub(crate) fn take(&self, key: u64) -> Option<Source> {
-        let reader = self.0.lock().unwrap_or_else(PoisonError::into_inner).readers.remove(&key)?;
+    ///
+    /// If the receiver `confirms`, the stream ends with an empty chunk, and stays open until the receiver drops it. Only
+    /// that shows that the bytes have left this node's buffers.
+    pub(crate) fn take(&self, key: u64, confirms: bool) -> Option<Source> {
+        let mut offered = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let reader = offered.readers.remove(&key)?;
+        let running = offered.fetches.subscribe();
+
         let (chunks, source) = mpsc::channel(READ_AHEAD_CHUNKS);
-        tokio::spawn(send_chunks(reader, chunks));
-        // Only `None` marks the end of the message. If the task stops without it, the message is incomplete.
+        tokio::spawn(async move {
+            let _running = running;
+            tokio::select! {
+                () = send_chunks(reader, &chunks, confirms) => chunks.closed().await,
+                () = chunks.closed() => {}
+            }
+        });
+
+        // If the task stops without marking the end, the message is incomplete.
         let incomplete = Some(Err(Status::aborted("the sender stopped before the end of the message")));
         Some(Box::pin(
             ReceiverStream::new(source).chain(tokio_stream::once(incomplete)).map_while(|chunk| chunk),
@@ -77,22 +106,23 @@ impl Offers {
     }
 }
 
-/// Sends the bytes of `reader` to `chunks`, followed by `None` at their end or by an error if a read fails.
-/// Stops early if the channel closes.
+/// Sends the bytes of `reader` to `chunks`, followed by an error if a read fails. Their end is marked by an empty chunk
+/// if the receiver `confirms`, and otherwise by `None`. Stops early if the channel closes.
 async fn send_chunks(
     mut reader: Box<dyn AsyncRead + Send + Unpin>,
-    chunks: mpsc::Sender<Option<Result<Chunk, Status>>>,
+    chunks: &mpsc::Sender<Option<Result<Chunk, Status>>>,
+    confirms: bool,
 ) {
     loop {
         let mut bytes = BytesMut::with_capacity(CHUNK_BYTES);
         let chunk = match reader.read_buf(&mut bytes).await {
-            Ok(0) => None,
+            Ok(0) if !confirms => None,
             Ok(_) => Some(Ok(Chunk { bytes: bytes.freeze() })),
             Err(error) => {
                 Some(Err(Status::data_loss(format!("the sender cannot read the message: {error}"))))
             }
         };
-        let is_last = !matches!(chunk, Some(Ok(_)));
+        let is_last = !matches!(&chunk, Some(Ok(chunk)) if !chunk.bytes.is_empty());
         let sent = chunks.send(chunk).await;
         if sent.is_err() || is_last {
             return;
@@ -102,7 +132,7 @@ async fn send_chunks(
 
 /// A large message that is being fetched.
 #[derive(Debug)]
-pub struct Fetched(pub(crate) Streaming<Chunk>);
+pub struct Fetched(pub(crate) Option<Streaming<Chunk>>);
 
 impl Fetched {
     /// Returns the next chunk, or `None` after the last. The sender reads only a little ahead of these calls.
@@ -110,7 +140,15 @@ impl Fetched {
     /// # Errors
     /// Fails if the sender or the connection has failed.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, Lost> {
-        Ok(self.0.message().await?.map(|chunk| chunk.bytes))
+        let Some(stream) = &mut self.0 else { return Ok(None) };
+        match stream.message().await? {
+            Some(Chunk { bytes }) if !bytes.is_empty() => Ok(Some(bytes)),
+            _ => {
+                // Dropping the stream tells the sender that all bytes have arrived.
+                self.0 = None;
+                Ok(None)
+            }
+        }
     }
 }
 

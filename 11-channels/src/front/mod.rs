@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`program`] | an API modeled on `tokio::sync::mpsc` |
+//! | `json` | [`Json`](crate::Json), a message whose type is checked |
 //! | [`long`] | messages that are too large for a channel |
 //! | `grpc`, `incoming`, `outage` | the transport between nodes |
 //! | `addresses`, `joining`, `callback`, `hosted` | nodes that join with an unlisted address |
@@ -15,6 +16,7 @@ mod grpc;
 mod hosted;
 mod incoming;
 mod joining;
+pub(crate) mod json;
 pub mod long;
 mod outage;
 pub mod program;

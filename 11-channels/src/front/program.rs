@@ -79,8 +79,11 @@ pub enum RecvError {
     /// The node has left or failed.
     #[error("the node has shut down")]
     Closed,
-    /// A message of a different type has arrived. The receiver remains usable.
-    #[error("received a message that is not of type {0}")]
+    /// A message could not be decoded as the receiver's type, and is discarded. The receiver remains usable.
+    #[error(
+        "received a message that is not of type {0}; next: use the same type at both ends. It must be inside `Json` if it \
+         has a `serde_json::Value`, or serde's `tag`, `untagged` or `skip_serializing_if`, which postcard cannot decode"
+    )]
     Malformed(&'static str),
     /// This many broadcasts were dropped because the listener's buffer was full.
     #[error("the listener's buffer was full; broadcasts missed: {0}")]
@@ -326,13 +329,13 @@ impl Channels {
         let has_left = Arc::<AtomicBool>::default();
 
         let node_book = book.clone();
+        let node_offers = long.clone();
         let node_waiting = waiting.clone();
         let node_has_left = has_left.clone();
         tokio::spawn(async move {
             let on_left = Notify::new();
             let on_event = |message| {
                 if message == Message::Event(Event::Left) {
-                    node_has_left.store(true, Ordering::SeqCst);
                     on_left.notify_one();
                 }
                 dispatch(&mut lock(&node_waiting), message);
@@ -344,6 +347,8 @@ impl Channels {
                 // Other nodes learn that this node's receivers are closed with the next Raft heartbeat. Until
                 // then, keep running and refusing their messages, so that they try another receiver.
                 tokio::time::sleep(3 * options.pace.log.heartbeat).await;
+                node_offers.finish_fetches().await;
+                node_has_left.store(true, Ordering::SeqCst);
             };
             let unused = async {
                 let _ = used.changed().await;
@@ -367,6 +372,7 @@ impl Channels {
             if unsettled > 0 {
                 eprintln!("the channels node has shut down; messages whose outcome is unknown: {unsettled}");
             }
+            transport.close().await;
             drop(alive);
         });
 
@@ -489,11 +495,14 @@ impl Channels {
         let route = self.0.book.route(offer.node);
         let route =
             route.ok_or_else(|| tonic::Status::not_found("the offering node's address is unknown"))?;
-        Ok(Fetched(grpc::fetch(route.connection, offer.key).await?))
+        Ok(Fetched(Some(grpc::fetch(route.connection, offer.key).await?)))
     }
 
-    /// Closes all endpoints, sends the buffered messages, and deregisters from the other nodes. Returns
-    /// whether that finished `within` the given time, which it does not if the node has failed. Otherwise the
+    /// Closes all endpoints, sends the buffered messages, deregisters from the other nodes, waits for the running
+    /// fetches of its offers, and releases its address and its directory. Offers that nobody has begun to fetch are lost.
+    /// Call this before `main` returns, because the node cannot outlive its runtime.
+    ///
+    /// Returns whether that finished `within` the given time, which it does not if the node has failed. Otherwise the
     /// node keeps trying until shortly after its last handle is dropped.
     pub async fn leave(self, within: Duration) -> bool {
         self.0.call(Call::Leave);
@@ -558,7 +567,15 @@ fn encode<T: Serialize>(message: &T, refusal: Option<String>) -> Result<Vec<u8>,
     if let Some(refusal) = refusal {
         return Err(SendError::Malformed(refusal));
     }
-    let bytes = postcard::to_allocvec(message).map_err(|error| SendError::Malformed(error.to_string()))?;
+    let bytes = postcard::to_allocvec(message).map_err(|error| {
+        // postcard discards the text of a type's own error, but serde_json keeps it.
+        match serde_json::to_writer(io::sink(), message) {
+            Err(own) if error == postcard::Error::SerdeSerCustom => SendError::Malformed(own.to_string()),
+            _ => {
+                SendError::Malformed(format!("postcard cannot encode it ({error}); next: wrap it in `Json`"))
+            }
+        }
+    })?;
     if bytes.len() > MAX_MESSAGE_BYTES {
         let why = format!(
             "it must be at most {MAX_MESSAGE_BYTES} bytes, got {}; next: send it with `offer`",
@@ -585,6 +602,16 @@ impl Drop for SendingEnd {
 
 /// The sending half of a channel. It closes when its last clone is dropped. Buffered messages are still sent
 /// while the node runs.
+///
+/// # Encoding
+///
+/// Prefer [`Json<T>`](crate::Json) as the message type. A plain `T` is encoded with [postcard](https://docs.rs/postcard),
+/// which is more compact, but stores neither names nor types:
+///
+/// - The receiver needs exactly the same type, and may not notice another one. An `i32` of 21 arrives as a `u32` of 42,
+///   and reordered fields swap their values.
+/// - `T` cannot contain a `serde_json::Value`, or use serde's `tag`, `untagged`, `flatten` or `skip_serializing_if`. Such
+///   a message can count as delivered although `recv` fails.
 pub struct Sender<T> {
     end: Arc<SendingEnd>,
     of: PhantomData<fn(T)>,
@@ -650,7 +677,7 @@ pub struct Receipt(oneshot::Receiver<Outcome>);
 
 impl Receipt {
     /// Waits until the message is delivered, or its outcome is permanently unknown. [`Outcome`] defines what
-    /// counts as delivered.
+    /// counts as delivered. A timeout around this call does not cancel the message, which can still be delivered.
     pub async fn outcome(self) -> Outcome {
         self.0.await.unwrap_or(Outcome::Unknown)
     }
@@ -675,7 +702,7 @@ impl<T: DeserializeOwned> Receiver<T> {
     /// is consumed.
     ///
     /// # Errors
-    /// Fails if the receiver is invalid, the node has shut down, the message has a different type, or
+    /// Fails if the receiver is invalid, the node has shut down, the message [cannot be decoded](Sender#encoding), or
     /// broadcasts were missed.
     pub async fn recv(&mut self) -> Result<T, RecvError> {
         if let Some(refusal) = &self.refusal {

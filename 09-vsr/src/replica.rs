@@ -36,6 +36,9 @@ pub struct Settings {
     /// the remaining replies once a majority has replied.
     pub first_start: Duration,
     /// Whether the log is stored on disk. If not, only the view is, and a crashed replica must run recovery.
+    ///
+    /// The default is `false`, as in the paper. Recovery needs a majority that still has the log in memory, so after all
+    /// replicas have restarted, the data is lost and none answers, even if they have data directories.
     pub log_on_disk: bool,
 }
 

@@ -102,7 +102,8 @@ impl<'a> Campaign<'a> {
     }
 
     /// Sets the number of seeds, whatever `SIMNET_SEEDS` is, and the first seed if `first` is given.
-    pub(crate) fn fixed_seeds(mut self, first: Option<u64>, seeds: u64) -> Self {
+    #[doc(hidden)]
+    pub fn fixed_seeds(mut self, first: Option<u64>, seeds: u64) -> Self {
         self.settings.seeds = None;
         if let Some(first) = first {
             self.settings.first = first;

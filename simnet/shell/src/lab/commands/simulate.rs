@@ -3,7 +3,7 @@
 
 use super::shell::{Protocol, Shell};
 use indicatif::{ProgressBar, ProgressStyle};
-use simnet_core::campaign::{Campaign, Report, TestId};
+use simnet_core::campaign::{Campaign, Report, TestId, parse_seed};
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED, print_line, real_us_since, wall_clock};
 use simnet_core::shard::{Shard, Summary};
 use simnet_core::text::plural;
@@ -13,7 +13,7 @@ use std::time::Duration;
 /// The number of rounds in a `--speedup` measurement. It is odd, so that there is a unique median.
 const ROUNDS: usize = 5;
 
-#[derive(clap::Args)]
+#[derive(clap::Args, Clone)]
 pub(crate) struct Arguments {
     /// The protocol to simulate [default: the lab's first]
     #[arg(long)]
@@ -21,6 +21,9 @@ pub(crate) struct Arguments {
     /// The number of seeds to run, starting at seed 0
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
+    /// Run only this seed, whatever --seeds and --shard say
+    #[arg(long, env = "SIMNET_SEED", value_parser = parse_seed, allow_hyphen_values = true)]
+    seed: Option<u64>,
     /// The number of worker threads [default: one per core]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=256))]
     threads: Option<u16>,
@@ -39,6 +42,10 @@ pub(crate) struct Arguments {
 
 /// Runs the campaign and prints its coverage goals, faults, messages, and any violations with their seeds.
 pub(crate) fn simulate(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    let arguments = match arguments.seed {
+        Some(_) => &Arguments { seeds: 1, shard: Shard::WHOLE, ..arguments.clone() },
+        None => arguments,
+    };
     let protocol = shell.find(arguments.protocol.as_deref())?;
     let id = TestId { lab: shell.lab.to_string(), test: protocol.storm_test.to_string() };
     let run = |threads| campaign(protocol, &id, arguments, threads);
@@ -46,7 +53,11 @@ pub(crate) fn simulate(shell: &Shell, arguments: &Arguments) -> anyhow::Result<E
         measure_speedup(&run, arguments.threads)?
     } else {
         let (report, took_us) = run(arguments.threads);
-        print_line(format_args!("{} in {}", plural(report.seeds, "seed"), format_rate(&report, took_us)))?;
+        let seeds = match arguments.seed {
+            Some(seed) => format!("seed {seed}"),
+            None => plural(report.seeds, "seed"),
+        };
+        print_line(format_args!("{seeds} in {}", format_rate(&report, took_us)))?;
         report
     };
     if arguments.json {
@@ -118,6 +129,9 @@ fn campaign(protocol: &Protocol, id: &TestId, arguments: &Arguments, threads: Op
         }
     };
     let mut campaign = Campaign::new(id.clone()).seeds(seeds).shard(shard).progress(&progress);
+    if arguments.seed.is_some() {
+        campaign = campaign.fixed_seeds(arguments.seed, 1);
+    }
     if let Some(threads) = threads {
         campaign = campaign.threads(threads.into());
     }

@@ -323,6 +323,10 @@ impl Subject<'_> {
         assert!(added.missing().is_empty());
         let whole = shard("0/1");
         assert_eq!(Summary { shards: whole.shards.clone(), ..added }, whole);
+
+        let single: Summary = self.output("simulate --seed 3 --json").last_line();
+        let same_seed = shard("3/100");
+        assert_eq!(Summary { seeds: same_seed.seeds, shards: same_seed.shards.clone(), ..single }, same_seed);
     }
 
     fn check_node_list(&self) {

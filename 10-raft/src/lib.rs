@@ -19,6 +19,8 @@
 //!    overlap, so every leader has all committed entries.
 //! 6. A member syncs its term, vote and log to disk before it sends a message that depends on them.
 //!
+//! To replicate a state machine of your own, start with [`Replicated`] and [`check_state_machine`].
+//!
 //! # Modules, in reading order
 //!
 //! | module | contents |
@@ -90,6 +92,9 @@ use workspace_hack as _;
 
 pub use config::Config;
 pub use deprecated::root::*;
+#[doc(hidden)]
+pub use front::replicated::encoded::{Encoded, LIBRARY_PROGRAM};
+pub use front::replicated::{CallError, Replicated, Settings, check_state_machine};
 #[doc(hidden)]
 pub use front::{gateway, line, remote, wire};
 pub use member::{Member, Pace};

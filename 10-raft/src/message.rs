@@ -307,7 +307,7 @@ impl fmt::Display for Refusal {
 }
 
 /// Formats members as `m1, m3`.
-fn names(nodes: &BTreeSet<NodeId>) -> String {
+pub(crate) fn names(nodes: &BTreeSet<NodeId>) -> String {
     nodes.iter().map(|node| format!("m{}", node.0 + 1)).collect::<Vec<_>>().join(", ")
 }
 

@@ -15,6 +15,16 @@ const CHECKS_PER_REMINDER: u32 = 40;
 /// the member stops. Every `CHECKS_PER_REMINDER` checks, it also repeats the report of a full disk, and
 /// calls [`keep_reserve`].
 pub async fn watch<M>(directory: PathBuf, member: mpsc::Sender<M>, report: fn(bool) -> M) {
+    watch_with_advice(directory, member, report, "free some space, or delete data from the service").await;
+}
+
+/// Like [`watch`], with the `advice` that the operator gets for a full disk.
+pub(crate) async fn watch_with_advice<M>(
+    directory: PathBuf,
+    member: mpsc::Sender<M>,
+    report: fn(bool) -> M,
+    advice: &str,
+) {
     let mut was_full = false;
     for check in (0..CHECKS_PER_REMINDER).cycle() {
         let is_full = is_nearly_full(&directory);
@@ -22,7 +32,7 @@ pub async fn watch<M>(directory: PathBuf, member: mpsc::Sender<M>, report: fn(bo
         let is_reminder_due = check == 0;
         if has_changed {
             let state = match is_full {
-                true => "the disk is nearly full; next: free some space, or delete data from the service",
+                true => &format!("the disk is nearly full; next: {advice}"),
                 false => "the disk has free space again",
             };
             warn(format_args!("{}: {state}", directory.display()));

@@ -19,8 +19,8 @@ const SMALL_REPLY_BYTES: usize = 256;
 /// Starts accepting client connections on `listener`, and returns the gateway that turns their requests into
 /// messages. `outside` is the node id that stands for all of these clients.
 ///
-/// Its wire format has only the commands of [`Store`]. For another state machine, build a gateway with
-/// [`simnet::local::clients`], or send requests from the same program through a [`NodeHandle`](simnet::local::NodeHandle).
+/// Its wire format has only the commands of [`Store`]. For another state machine, use
+/// [`Replicated`](crate::Replicated).
 pub fn open(listener: TcpListener, outside: NodeId) -> Gateway<Message<Store>> {
     open_with_sender(listener, outside).0
 }

@@ -2,21 +2,19 @@
 
 use super::cluster::Members;
 use anyhow::{anyhow, bail};
+use raft::front::startup::{Startup, describe_failure};
 use raft::front::supervisor::exit_with_supervisor;
 use raft::front::timeouts::Timeouts;
 use raft::front::{disk_watch, gateway};
 use raft::node::Notice;
 use raft::store::{Command, Op, Store};
-use raft::{Config, Member, Message, Node, Output};
+use raft::{Member, Message, Node, Output};
 use simnet::local::address::listen_address;
 use simnet::local::child::{serve_member, warn_of_volatile_state};
-use simnet::local::cluster::Membership;
 use simnet::local::gateway::Gateway;
-use simnet::local::node::{NodeError, Options};
+use simnet::local::node::Options;
 use simnet::local::peers::Host;
-use simnet::local::storage::StorageError;
 use simnet::local::transport::TransportKind;
-use simnet::storage::Contents;
 use simnet::text::warn;
 use simnet::trace::Name;
 use simnet::{Delay, NodeId, Observe, StateMachine};
@@ -54,7 +52,7 @@ impl Serve {
         let node = |member: Member<Store>, _| {
             Node::Member(Box::new(member.with_deletions(is_deletion).with_admission_control()))
         };
-        let service = Replicated {
+        let service = Service {
             program: PROGRAM,
             notice: notice_of,
             disk_space: |is_full| Message::DiskSpace { is_full },
@@ -76,7 +74,7 @@ fn notice_of(output: &Output<Store>) -> Option<Notice> {
 }
 
 /// What a member needs to know about the process `P` of a replicated service.
-pub struct Replicated<P: Observe> {
+pub struct Service<P: Observe> {
     /// The name that a data directory records, so that another service cannot use it.
     pub program: &'static str,
     /// Extracts a notice for the operator from an output.
@@ -115,7 +113,7 @@ impl MemberArgs {
         data: Option<PathBuf>,
         node: impl FnOnce(Member<S>, NodeId) -> P,
         open: impl FnOnce(TcpListener, NodeId) -> (Gateway<P::Message>, mpsc::Sender<P::Message>),
-        Replicated { program, notice, disk_space }: Replicated<P>,
+        Service { program, notice, disk_space }: Service<P>,
     ) -> anyhow::Result<ExitCode>
     where
         P::Message: Send,
@@ -173,16 +171,10 @@ impl MemberArgs {
             Ok(Some(gateway))
         };
 
-        let mut membership =
-            Membership::new(program, (0..nodes).map(NodeId)).with_initial_members(initial_count as usize);
-        let mut member = Member::new(Config::of((0..initial_count).map(NodeId)), nodes, pace)
-            .asking_first()
-            .reporting_last_entry();
-        if self.force_new_cluster {
-            membership = membership.with_new_identity_if(forcing_takes_effect);
-            member = member.alone_from_now_on();
-        }
-        let process = node(member, clients);
+        let startup =
+            Startup { program, nodes, initial_count, pace, force_new_cluster: self.force_new_cluster };
+        let (member, membership) = startup.create_member();
+        let process = node(member.reporting_last_entry(), clients);
 
         // The node id that stands for the external clients needs no address, so this member's own host serves
         // as a placeholder.
@@ -197,19 +189,7 @@ impl MemberArgs {
             false
         };
         serve_member(process, options, membership, (listen, &hosts), open_gateway, print_notice, None)
-            .map_err(|error| match error {
-                NodeError::Storage(StorageError::Damaged { .. }) => anyhow!(
-                    "{name}: {error}. If no other member has the data, `raft inspect DIR --salvage COPY` keeps what precedes the damage"
-                ),
-                _ => anyhow!("{name}: {error}"),
-            })?;
+            .map_err(|error| anyhow!("{name}: {}", describe_failure(&error)))?;
         Ok(ExitCode::SUCCESS)
     }
-}
-
-/// Returns whether [`Member::start`] acts on `--force-new-cluster` for this stored data: there is a log, and
-/// the previous start did not have the flag.
-fn forcing_takes_effect(stored: &Contents) -> bool {
-    let was_forced = stored.record("alone").is_some_and(|record| postcard::from_bytes(record) == Ok(true));
-    stored.has_log() && !was_forced
 }

@@ -10,6 +10,15 @@ use std::fmt::Debug;
 use std::hash::Hash;
 
 /// A message that processes send to each other, usually an enum with one variant per message in the paper.
+///
+/// # Encoding
+///
+/// Real nodes encode messages with [postcard](https://docs.rs/postcard), which stores neither names nor types.
+///
+/// - All nodes need the same definition. If two builds order their fields or variants differently, values can be
+///   swapped without an error.
+/// - A message cannot contain a `serde_json::Value`, or use serde's `tag`, `untagged`, `flatten` or
+///   `skip_serializing_if`. The simulation does not decode messages, so such a type may fail only on real sockets.
 pub trait Message: Clone + Debug + Eq + Hash + Serialize + DeserializeOwned + 'static {
     /// Returns a short name for this kind of message, such as `"Prepare"`.
     ///

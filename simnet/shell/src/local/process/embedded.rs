@@ -5,7 +5,7 @@
 //! receives, and gets back those to send.
 
 use super::cluster::{Gate, Membership};
-use super::engine::{Action, Engine};
+use super::engine::{Action, DECODING_ADVICE, Engine};
 use super::node::{NodeError, RunClock};
 use crate::local::disk::folder::Folder;
 use crate::local::disk::storage::{FileStorage, Opened};
@@ -143,7 +143,7 @@ impl<P: Process> Embedded<P> {
                         let had_logged = self.engine.has_logged();
                         if let Err(why) = self.engine.receive(&envelope, self.clock.now_us())? {
                             let from = self.engine.name(envelope.from);
-                            warn(format_args!("refused a message from {from}: {why}; next: start all nodes from the same build"));
+                            warn(format_args!("refused a message from {from}: {why}; next: {DECODING_ADVICE}"));
                         }
                         if !had_logged && self.engine.has_logged() {
                             self.gate.join_sender_of(&envelope);

@@ -28,6 +28,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// last for 570 years.
 pub(super) const IDS_PER_MICROSECOND: u64 = 1 << 10;
 
+/// What to do about a message that cannot be decoded.
+pub(super) const DECODING_ADVICE: &str = "start all nodes from the same build. If they are, the message's type may use \
+    something that postcard cannot decode, such as serde's `tag`, `untagged` or `skip_serializing_if`, or a \
+    `serde_json::Value`; see `simnet::Message`";
+
 /// I/O that the engine's caller must perform.
 #[derive(Debug)]
 pub enum Action<O> {

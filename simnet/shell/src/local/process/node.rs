@@ -1,7 +1,7 @@
 //! A node's event loop: connects an [`Engine`](super::engine::Engine) to a real clock, sockets and files.
 
 use super::cluster::{Gate, Membership};
-use super::engine::header;
+use super::engine::{DECODING_ADVICE, header};
 use super::fault_rules::{AddRules, DriverLink, FaultReport};
 use super::node_core::{NodeCore, TypedCore};
 use super::node_disk::Disk;
@@ -506,7 +506,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
             let had_logged = self.inner.has_logged();
             if let Err(why) = self.inner.receive(&envelope, now_us)? {
                 warn(format_args!(
-                    "{}: refused a message from {}: {why}; next: start all nodes from the same build",
+                    "{}: refused a message from {}: {why}; next: {DECODING_ADVICE}",
                     self.wire.counts().node(self.options.me),
                     self.wire.counts().node(envelope.from)
                 ));

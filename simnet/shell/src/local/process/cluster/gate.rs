@@ -166,7 +166,7 @@ impl Gate {
         let voters = self.claim.initial_members.clone();
         self.claim.identity = match &self.saved {
             Some(saved) => {
-                saved.check(&self.record()).map_err(refuse)?;
+                saved.check(&self.record(), self.word_for_settings()).map_err(refuse)?;
                 self.listed.retain(|member| saved.members.contains(member));
                 saved.identity.clone()
             }
@@ -233,6 +233,15 @@ impl Gate {
         Ok(())
     }
 
+    fn is_library(&self) -> bool {
+        self.membership.as_ref().is_some_and(|membership| membership.is_library)
+    }
+
+    /// Returns what messages call the node's configuration.
+    fn word_for_settings(&self) -> &'static str {
+        if self.is_library() { "settings" } else { "flags" }
+    }
+
     /// Returns the name of `node`, or its ID as text if it has no name.
     fn name_or_id(&self, node: NodeId) -> String {
         match self.names.get(node.index()) {
@@ -247,6 +256,7 @@ impl Gate {
     /// Fails if more than half of the members have turned out to belong to another cluster.
     pub fn receive(&mut self, envelope: Envelope, now_us: u64) -> io::Result<()> {
         let from = envelope.from;
+        let is_library = self.is_library();
         let Some(peer) = self.peers.get_mut(&from) else {
             if !envelope.message.starts_with(MAGIC) {
                 self.admitted.push_back(envelope);
@@ -267,7 +277,7 @@ impl Gate {
 
         // No announcement vouches for this message.
         let name = &self.names[from.index()];
-        let holds = peer.is_refused || self.claim.identity.requires_proof_from(name);
+        let holds = is_library || peer.is_refused || self.claim.identity.requires_proof_from(name);
         if holds {
             peer.hold(envelope);
         } else {
@@ -333,6 +343,7 @@ impl Gate {
         if self.directory.is_none() {
             return;
         }
+        let settings = self.word_for_settings();
         for peer in self.peers.values_mut() {
             let Some(Announcement { claim, .. }) = &peer.announced else { continue };
             let conflict = self.claim.conflict(claim);
@@ -340,7 +351,7 @@ impl Gate {
                 && let Some(why) = &conflict
             {
                 warn(format_args!(
-                    "{}: refused {}: {why}; next: check the flags and the data directories of both. A member that has the wrong directory can start on an empty one. Keep the old one, which may have the only copy of some data",
+                    "{}: refused {}: {why}; next: check the {settings} and the data directories of both. A member that has the wrong directory can start on an empty one. Keep the old one, which may have the only copy of some data",
                     self.claim.member, claim.member
                 ));
             }
@@ -362,9 +373,10 @@ impl Gate {
         match &self.directory {
             Some(directory) if 2 * refused.len() > counted && !self.claim.identity.is_forced => {
                 Err(io::Error::other(format!(
-                    "the data directory {} belongs to a different cluster than {}; next: start this member with the cluster's flags, on its own directory or an empty one. Keep this directory, which may have the only copy of some data",
+                    "the data directory {} belongs to a different cluster than {}; next: start this member with the cluster's {}, on its own directory or an empty one. Keep this directory, which may have the only copy of some data",
                     directory.display(),
-                    refused.join(" and ")
+                    refused.join(" and "),
+                    self.word_for_settings()
                 )))
             }
             _ => Ok(()),
@@ -532,6 +544,16 @@ mod tests {
             gates[0].receive(message_of_m3(5_000, 0), 0).unwrap();
             assert_eq!(gates[0].next_admitted().is_some(), is_admitted, "{upgraded} upgraded members");
         }
+    }
+
+    #[test]
+    fn library_admits_no_message_before_an_announcement() {
+        let (mut gates, _directories) = cluster(1);
+        gates[0].membership = gates[0].membership.take().map(Membership::for_library);
+
+        gates[0].receive(message_of_m3(5_000, 0), 0).unwrap();
+
+        assert_eq!(gates[0].next_admitted(), None);
     }
 
     #[test]

@@ -45,6 +45,9 @@ pub struct Membership {
     /// How many of the first `members` form the initial configuration.
     initial: usize,
     forces_new_cluster: fn(&Contents) -> bool,
+    /// Whether the node runs inside another program. It then has settings instead of flags, and no peer that is older
+    /// than cluster identity.
+    is_library: bool,
 }
 
 impl Membership {
@@ -57,6 +60,7 @@ impl Membership {
             initial: members.len(),
             members,
             forces_new_cluster: |_| false,
+            is_library: false,
         }
     }
 
@@ -82,5 +86,9 @@ impl Membership {
     #[must_use]
     pub fn with_new_identity_if(self, condition: fn(&Contents) -> bool) -> Self {
         Membership { forces_new_cluster: condition, ..self }
+    }
+
+    pub(super) fn for_library(self) -> Self {
+        Membership { is_library: true, ..self }
     }
 }

@@ -69,8 +69,8 @@ impl Record {
     }
 
     /// Checks that a node may use the directory of this record when its flags describe `started`. An error
-    /// completes a sentence that begins with the directory's name.
-    pub fn check(&self, started: &Record) -> Result<(), String> {
+    /// completes a sentence that begins with the directory's name, and calls the flags `settings`.
+    pub fn check(&self, started: &Record, settings: &str) -> Result<(), String> {
         if (&self.program, &self.member) != (&started.program, &started.member) {
             return Err(format!(
                 "belongs to {} of `{}`, not to {} of `{}`; next: use another directory",
@@ -84,14 +84,14 @@ impl Record {
         }
         if self.initial_members != started.initial_members {
             return Err(format!(
-                "belongs to a cluster whose initial members are {}, but the flags make them {}; next: pass the member list and the number of initial members that the cluster was created with, or use another directory",
+                "belongs to a cluster whose initial members are {}, but the {settings} make them {}; next: pass the member list and the number of initial members that the cluster was created with, or use another directory",
                 self.initial_members.join(" "),
                 started.initial_members.join(" ")
             ));
         }
         match self.members.iter().find(|member| !started.members.contains(member)) {
             Some(missing) => Err(format!(
-                "belongs to a cluster that lists {}, but the flags omit {missing}; next: list all of them, even those that are not running",
+                "belongs to a cluster that lists {}, but the {settings} omit {missing}; next: list all of them, even those that are not running",
                 self.members.join(" ")
             )),
             None => Ok(()),

@@ -62,7 +62,8 @@ pub enum Answer {
     /// The message is buffered. The final answer follows when the receiving application has taken it.
     Pending,
     /// The registry has granted this exactly-once message to another delivery attempt, and it is unknown
-    /// whether that one reached an application.
+    /// whether that one reached an application. A receiver also answers this to a [`Message::Reminder`] for an
+    /// exactly-once message whose final answer it has discarded, even if its own application took the message.
     Elsewhere,
 }
 
@@ -283,7 +284,8 @@ pub enum Outcome {
     /// A receiver's user has taken the message. For [`Guarantee::AtMostOnce`], a receiver has only buffered
     /// it.
     Delivered,
-    /// The message may or may not have been received, because its receiver stopped responding or restarted.
+    /// The message may or may not have been received, because its receiver stopped responding or restarted,
+    /// or answered [`Answer::Elsewhere`]. For an exactly-once message, one lost final answer can cause that.
     Unknown,
     /// The message was not sent, because the sender's buffer was full.
     Full,

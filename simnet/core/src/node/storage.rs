@@ -368,7 +368,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8], what: impl Fn() -> String) -> T {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskOutcome {
-    /// All writes survive, synced or not, as when only the process is killed.
+    /// All writes survive, synced or not, like writes to a plain file when only the process is killed.
     Keep,
     /// All unsynced writes are lost, as in a power failure.
     #[default]

@@ -304,6 +304,31 @@ fn a_violation_is_boxed_and_mentioned_again_at_the_end() {
 }
 
 #[test]
+fn repeated_sends_count_each_receiver_once() {
+    let nodes = ["node1", "node2", "node3", "node4", "node5", "node6"];
+    for (receivers, summary) in [(1, "node2"), (2, "node2 node3"), (4, "4 nodes"), (5, "all others")] {
+        let mut run = Run::new("repeated sends", &nodes);
+        for (id, receiver) in (0..8).zip(nodes[1..=receivers].iter().cycle()) {
+            run.send(id, "node1", receiver, "Ping", json!({}));
+        }
+
+        let drawn = render(&run.trace, &wide(120));
+        assert!(drawn.contains(&format!("→ {summary} (8 messages)")), "{drawn}");
+    }
+}
+
+#[test]
+fn legend_explains_a_message_to_its_own_sender() {
+    for (receiver, legend) in [("a", "o send   @ message to itself"), ("b", "o send   ──> delivery")] {
+        let mut run = Run::new("one ping", &["a", "b"]);
+        run.send(1, "a", receiver, "Ping", json!({})).at(1_000).deliver(1);
+
+        let drawn = render(&run.trace, &wide(100));
+        assert_eq!(drawn.lines().nth(1), Some(legend), "{drawn}");
+    }
+}
+
+#[test]
 fn line_breaks_in_a_violation_are_preserved() {
     let mut run = paxos();
     let got = "not by 20.000 ms; 2 messages are in flight\n\

@@ -158,8 +158,12 @@ fn legend(timeline: &Timeline, layout: &Layout) -> Vec<String> {
 
     let mut outcomes = Vec::new();
     let mut markers = Vec::new();
+    let mut has_message_to_self = false;
     for step in &timeline.steps {
         match &step.kind {
+            StepKind::Arrow(arrow) if arrow.from.is_some() && arrow.from == arrow.to => {
+                has_message_to_self = true
+            }
             StepKind::Arrow(arrow) => outcomes.push(arrow.outcome),
             StepKind::Action(action) => markers.extend(action.phrases.iter().map(|&(marker, _)| marker)),
             StepKind::Band(_) | StepKind::Violation(_) => {}
@@ -173,6 +177,7 @@ fn legend(timeline: &Timeline, layout: &Layout) -> Vec<String> {
         (layout.hidden() > 0, idle.as_str()),
         (markers.contains(&'o'), "o send"),
         (has_delivery, "──> delivery"),
+        (has_message_to_self, "@ message to itself"),
         (outcomes.contains(&MessageOutcome::Lost), "──x loss"),
         (outcomes.contains(&MessageOutcome::Copied), "──+ duplicate"),
         (markers.contains(&'●'), "● output"),

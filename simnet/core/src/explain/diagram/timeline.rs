@@ -391,13 +391,22 @@ impl<'a> Builder<'a> {
         group.clear();
     }
 
-    /// Lists the receivers of a broadcast by name, or summarizes them if the list would be long.
+    /// Lists the receivers of a broadcast by name, or summarizes them if the list would be long. A summary counts each
+    /// node once, as in `b c (8 messages)`.
     fn receivers(&self, sender: Option<Node>, receivers: &[Option<Node>]) -> String {
         let named =
             receivers.iter().map(|&receiver| self.roster.name(receiver)).collect::<Vec<_>>().join(" ");
         if receivers.len() < 4 || len(&named) <= 16 {
             return named;
         }
+
+        let mut distinct = receivers.to_vec();
+        distinct.sort_unstable();
+        distinct.dedup();
+        if distinct.len() < receivers.len() {
+            return format!("{} ({} messages)", self.receivers(sender, &distinct), receivers.len());
+        }
+
         let everyone =
             (0..self.roster.names.len()).all(|node| Some(node) == sender || receivers.contains(&Some(node)));
         if everyone { "all others".to_owned() } else { format!("{} nodes", receivers.len()) }

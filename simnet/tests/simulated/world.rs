@@ -494,6 +494,30 @@ fn a_stuck_run_reports_what_each_node_is_waiting_for() {
 }
 
 #[test]
+fn a_stuck_run_reports_what_each_running_node_lacks() {
+    let (mut sim, [_, b, _], _) = sim();
+    sim.crash(b, DiskOutcome::Keep);
+
+    sim.must_reach_explained("all get a gift", ms(100), |_| false, &|_, _| Some("a gift".to_owned()));
+
+    let got = &sim.violation().expect("the goal is unreachable").got;
+    assert!(got.contains("\nb is down (no timer set)\n"), "{got}");
+    assert!(got.contains("\nc waits for a gift, and for a first message"), "{got}");
+}
+
+#[test]
+fn lines_of_idle_and_crashed_nodes_are_recognized() {
+    let (mut sim, [a, b, _], x) = sim();
+    sim.inject(x, a, Toy::Do(vec![Step::Alarm(3, 500)]));
+    sim.crash(b, DiskOutcome::Keep);
+    sim.run_for(ms(100));
+
+    let report = sim.stall_report();
+    let idle: Vec<&str> = report.lines().filter(|line| simnet::sim::is_idle_line(line)).collect();
+    assert_eq!(idle, sim.waits()[..2], "{report}");
+}
+
+#[test]
 fn messages_and_encoded_bytes_are_counted_by_sender_receiver_and_name() {
     let (sim, [a, b, _], x) = sim();
     let mut sim = sim.counting_bytes();

@@ -16,6 +16,10 @@ use std::time::Duration;
 /// The maximum number of nodes in the stall report of a large cluster.
 const MAX_LISTED: usize = 50;
 
+/// How a stall report describes the nodes that wait for nothing.
+const IDLE: &str = "has no pending work";
+const DOWN: &str = "is down";
+
 impl<P: Process> Sim<P> {
     /// Starts the fault-free phase: ends all active faults, ignores all scheduled ones, and routes messages
     /// through `hub` from now on. The nodes in `core` are restarted or resumed, and all other nodes are
@@ -87,6 +91,19 @@ impl<P: Observe> Sim<P> {
     /// Runs until `done` returns true, and returns whether it did. If that takes longer than `within` of
     /// virtual time, reports a violation of the liveness property named `rule`.
     pub fn must_reach(&mut self, rule: &str, within: Duration, done: impl FnMut(&Self) -> bool) -> bool {
+        self.must_reach_explained(rule, within, done, &|_, _| None)
+    }
+
+    /// Like [`Sim::must_reach`], for a goal that a node can miss without knowing it. If the goal is missed, `lacks`
+    /// returns what a running node still needs, such as `message 3 of s1`, and the report shows it as waiting for that.
+    #[doc(hidden)]
+    pub fn must_reach_explained(
+        &mut self,
+        rule: &str,
+        within: Duration,
+        done: impl FnMut(&Self) -> bool,
+        lacks: &dyn Fn(&Self, NodeId) -> Option<String>,
+    ) -> bool {
         let reached = self.run_until(within, done);
         // Missing the deadline is not a violation if the run follows a script (an explicit list of steps),
         // because the script may never deliver the messages that are needed.
@@ -94,7 +111,8 @@ impl<P: Observe> Sim<P> {
             self.checks.liveness_failed = true;
             let within = format_us(crate::node::time::micros(within));
             let expected = format!("the goal is reached within {within} of virtual time");
-            self.violate(Violation::new(rule, expected, self.stall_report()));
+            let got = format_stall(&self.network(), self.waits_with(lacks));
+            self.violate(Violation::new(rule, expected, got));
         }
         reached
     }
@@ -109,22 +127,33 @@ impl<P: Observe> Sim<P> {
     /// for and which timers it has set. For a cluster of more than 64 nodes, only the first 50 waiting nodes
     /// are listed.
     pub fn waits(&self) -> Vec<String> {
+        self.waits_with(&|_, _| None)
+    }
+
+    /// Implements [`Sim::waits`], and adds what each running node `lacks`.
+    fn waits_with(&self, lacks: &dyn Fn(&Self, NodeId) -> Option<String>) -> Vec<String> {
         let names = Names::from_list(self.nodes.names());
         let is_large = self.nodes.count() > LARGE_CLUSTER;
         let mut lines = Vec::new();
         let mut more = 0;
-        for node in &self.nodes.all {
+        for id in self.nodes() {
+            let node = &self.nodes[id];
             if node.status == NodeStatus::Outsider {
                 continue;
             }
-            if is_large && !is_waiting(node, &names) {
+            let mut awaited: Vec<String> = Vec::new();
+            if let Some(process) = &node.process {
+                awaited.extend(lacks(self, id));
+                awaited.extend(process.waits_for(&names));
+            }
+            if is_large && awaited.is_empty() {
                 continue;
             }
             if is_large && lines.len() == MAX_LISTED {
                 more += 1;
                 continue;
             }
-            lines.push(self.describe_wait(node, &names));
+            lines.push(self.describe_wait(node, &awaited));
         }
         if more > 0 {
             lines.push(format!("and {}", plural(more, "more waiting node")));
@@ -133,7 +162,7 @@ impl<P: Observe> Sim<P> {
     }
 
     /// Formats the line of `node` in [`Sim::waits`].
-    fn describe_wait(&self, node: &Node<P>, names: &Names) -> String {
+    fn describe_wait(&self, node: &Node<P>, awaited: &[String]) -> String {
         let mut timers = Vec::new();
         for alarm in &node.alarms {
             let left_us = alarm.at.0.saturating_sub(self.now.0);
@@ -141,12 +170,9 @@ impl<P: Observe> Sim<P> {
         }
         let timers = if timers.is_empty() { "no timer set".to_string() } else { timers.join(", ") };
         let paused = if node.status == NodeStatus::Paused { "is paused, and " } else { "" };
-        format!("{} {paused}{} ({timers})", node.name, waits(node.process.as_ref(), names))
+        let state = if node.process.is_some() { describe_awaited(awaited) } else { DOWN.to_string() };
+        format!("{} {paused}{state} ({timers})", node.name)
     }
-}
-
-fn is_waiting<P: Observe>(node: &Node<P>, names: &Names) -> bool {
-    node.process.as_ref().is_some_and(|process| process.waits_for(names).is_some())
 }
 
 fn format_stall(network: &Network, waits: Vec<String>) -> String {
@@ -163,9 +189,21 @@ fn format_stall(network: &Network, waits: Vec<String>) -> String {
 /// Describes what a process is waiting for, such as `waits for an answer`. Pass `None` for a node that is
 /// down.
 pub fn waits<P: Observe>(process: Option<&P>, names: &Names) -> String {
-    let Some(process) = process else { return "is down".to_string() };
-    match process.waits_for(names) {
-        Some(what) => format!("waits for {what}"),
-        None => "has no pending work".to_string(),
+    match process {
+        Some(process) => describe_awaited(process.waits_for(names).as_slice()),
+        None => DOWN.to_string(),
     }
+}
+
+fn describe_awaited(awaited: &[String]) -> String {
+    if awaited.is_empty() { IDLE.to_string() } else { format!("waits for {}", awaited.join(", and for ")) }
+}
+
+/// Returns whether `line`, of a [stall report](Sim::stall_report), describes a node that is idle or down. A trace
+/// stores that report only as text.
+#[doc(hidden)]
+pub fn is_idle_line(line: &str) -> bool {
+    let Some((_name, rest)) = line.trim().split_once(' ') else { return false };
+    let state = rest.split(" (").next().unwrap_or(rest);
+    state == IDLE || state == DOWN
 }

@@ -49,7 +49,7 @@ use crate::node::random::{Purpose, Random};
 use crate::node::time::Time;
 #[cfg(feature = "async")]
 pub(crate) use finished::{Finished, static_keys};
-pub use liveness::waits;
+pub use liveness::{is_idle_line, waits};
 use node::{Deferred, Node, NodeTable};
 use queue::{Queue, Rank};
 #[doc(hidden)]

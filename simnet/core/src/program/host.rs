@@ -343,10 +343,10 @@ impl Program {
 /// Applies an incoming packet to the state of its node.
 fn deliver(current: &mut NodeState, from: NodeId, packet: Packet) {
     match packet.kind {
-        Kind::Synced => disk::end_syncs(current, packet.at),
+        Kind::Synced => disk::end_syncs(current, packet.sync_number()),
         // The task is already in tokio's queue. Any waker makes this turn run the runtime.
         Kind::Wake => current.stack.woken.push(Waker::noop().clone()),
-        Kind::Signal => signal::deliver(current, packet.at as i32),
+        Kind::Signal => signal::deliver(current, packet.signal_number()),
         _ => current.stack.receive(current.now, from, packet),
     }
 }

@@ -64,8 +64,8 @@ pub struct Packet {
     pub(super) window: u32,
     /// The connection ID, which distinguishes successive connections between the same ports.
     pub(super) connection: u64,
-    /// The sequence number of the first byte. In a `SynAck` this is the server's part of the connection ID,
-    /// in a `Synced` the number of the sync, and in a `Datagram` 1 if the sender wants an `Unreachable`.
+    /// The sequence number of the first byte. A `SynAck`, `Synced`, `Signal` or `Datagram` has none, and stores another
+    /// value here, which has its own accessor. A separate field would change the hash of every run.
     pub(super) at: u64,
     /// The cumulative acknowledgment: all bytes before this sequence number have been received.
     pub(super) ack: u64,
@@ -102,6 +102,26 @@ impl Packet {
     /// Returns the packet for a signal. Its payload only serves to show the number in diagrams.
     pub(super) fn signal(number: u64) -> Self {
         Packet { kind: Kind::Signal, bytes: number.to_string().into_bytes(), ..Packet::synced(number) }
+    }
+
+    /// Returns the number of the sync that a `Synced` reports.
+    pub(super) fn sync_number(&self) -> u64 {
+        self.at
+    }
+
+    /// Returns the number of the signal that a `Signal` delivers.
+    pub(super) fn signal_number(&self) -> i32 {
+        self.at as i32
+    }
+
+    /// Returns the server's part of the connection ID, which a `SynAck` carries.
+    pub(super) fn server_id(&self) -> u64 {
+        self.at
+    }
+
+    /// Sets whether the sender of this datagram must learn if the port is closed.
+    pub(super) fn set_wants_unreachable(&mut self, is_wanted: bool) {
+        self.at = u64::from(is_wanted);
     }
 
     /// Returns whether this is a datagram whose sender must learn if the port is closed.

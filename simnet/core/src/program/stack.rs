@@ -378,7 +378,7 @@ impl Stack {
             (_, Some((key, known))) if known.matches(&packet) => {
                 let connection = self.connection(key);
                 if packet.kind == Kind::SynAck && connection.tcp.is_connecting() {
-                    connection.id = connection.syn_id.wrapping_add(packet.at);
+                    connection.id = connection.syn_id.wrapping_add(packet.server_id());
                 }
                 connection.tcp.receive(now, packet);
                 self.wake_waiters(key);

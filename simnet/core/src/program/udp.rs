@@ -156,11 +156,11 @@ impl Stack {
         let is_group = address::is_group(addresses.to);
         // Only a connected socket learns of a closed port, so other senders need no response.
         let wants_unreachable = !is_group && socket.peer == Some(SocketAddr::new(addresses.to, to.port()));
-        let packet = Packet {
-            at: u64::from(wants_unreachable),
-            addresses: if is_group || receiver == Some(me) { Some(Box::new(addresses)) } else { None },
-            ..Packet::datagram(socket.address.port(), to.port(), bytes.to_vec())
-        };
+        let mut packet = Packet::datagram(socket.address.port(), to.port(), bytes.to_vec());
+        packet.set_wants_unreachable(wants_unreachable);
+        if is_group || receiver == Some(me) {
+            packet.addresses = Some(Box::new(addresses));
+        }
 
         let loops_back = !addresses.to.is_multicast() || socket.options.multicast_loop_v4;
         match receiver {

@@ -233,7 +233,7 @@ impl<P: Programs> Run<P> {
             transport: TransportKind::Zmq,
             wire: WireFaults::NONE,
             delay: Delay::NONE,
-            ambush: None,
+            kill_trigger: None,
             limit: self.file.limit.into(),
             is_traced: false,
             stages: None,

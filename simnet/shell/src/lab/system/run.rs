@@ -128,7 +128,7 @@ impl Run<'_> {
             transport: TransportKind::Tcp,
             wire: WireFaults::NONE,
             delay: Delay::NONE,
-            ambush: None,
+            kill_trigger: None,
             limit: self.file.limit.into(),
             is_traced: false,
             stages: Some(&stages),

@@ -47,7 +47,7 @@ pub(crate) struct Description<'a> {
     pub transport: TransportKind,
     pub wire: WireFaults,
     pub delay: Delay,
-    pub ambush: Option<&'a KillTrigger>,
+    pub kill_trigger: Option<&'a KillTrigger>,
     pub limit: Duration,
     /// Whether the nodes are simnet processes, which write traces and can apply faults. If not, the run's trace has
     /// only the injected faults.
@@ -823,7 +823,7 @@ impl<'a> Driver<'a> {
         let name = self.name(node);
         let host = &self.hosts[node.index()];
         let is_restart = self.nodes[node.index()].was_killed;
-        let kill_trigger = description.ambush;
+        let kill_trigger = description.kill_trigger;
         let data = match kill_trigger {
             // A new directory name makes the node restart without its data.
             Some(trigger) if trigger.forget && is_restart => format!("{name}-{}", self.kills),

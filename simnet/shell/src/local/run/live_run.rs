@@ -284,7 +284,7 @@ impl<'a, P: Process<Output: DeserializeOwned>> LiveRun<'a, P> {
             transport: self.transport,
             wire: self.wire,
             delay: self.delay,
-            ambush: self.ambush.as_ref(),
+            kill_trigger: self.ambush.as_ref(),
             limit: self.limit,
             is_traced: true,
             stages: None,

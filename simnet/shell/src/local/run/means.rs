@@ -52,21 +52,16 @@ pub(super) fn choose(
         ));
     }
 
-    let is_stream = transport != Some(TransportKind::Datagram);
-    let follows_late = match scheduled.fault {
-        _ if is_stream && is_cut(&scheduled.fault) => scheduled.late == Late::InOrder,
-        Fault::Pause { .. } | Fault::Slow { .. } => false,
-        _ => means == Means::Nodes,
-    };
-    if scheduled.late != Late::Never && !follows_late {
+    if !honors_late(scheduled, means, transport) {
         notes.add(format!(
             "ignoring faults[{entry}].late, because in the {world} world the transport decides what is sent again"
         ));
     }
-    if is_stream && let Some(transport) = transport {
-        note_retransmission(planned, means, transport, notes);
-    } else if transport.is_none() && is_cut(&scheduled.fault) && scheduled.lasts.is_some() {
-        notes.add(format!("{} {MAY_STALL}", planned.label()));
+
+    match transport {
+        None if is_temporary_cut(scheduled) => notes.add(format!("{} {MAY_STALL}", planned.label())),
+        None | Some(TransportKind::Datagram) => {}
+        Some(transport) => note_retransmission(planned, means, transport, notes),
     }
     means
 }
@@ -82,16 +77,36 @@ fn means_for(scheduled: &Scheduled, world: &dyn World, transport: Option<Transpo
         _ => return Means::Unsupported,
     };
     let nodes_can = transport.is_some() && world.lets_nodes_apply_faults();
-    // A world cannot deliver a datagram that it has dropped.
-    let needs_nodes = transport == Some(TransportKind::Datagram) && scheduled.late != Late::Never;
+    let has_late_datagrams = transport == Some(TransportKind::Datagram) && scheduled.late != Late::Never;
 
-    if nodes_can && (needs_nodes || !world_can) {
-        Means::Nodes
-    } else if world_can {
-        Means::World
-    } else {
-        Means::Unsupported
+    match (world_can, nodes_can) {
+        // A world cannot deliver a datagram that it has dropped.
+        (true, true) if has_late_datagrams => Means::Nodes,
+        (true, _) => Means::World,
+        (false, true) => Means::Nodes,
+        (false, false) => Means::Unsupported,
     }
+}
+
+/// Returns whether the run provides the late delivery that the fault requests, if it requests one.
+fn honors_late(scheduled: &Scheduled, means: Means, transport: Option<TransportKind>) -> bool {
+    if scheduled.late == Late::Never {
+        return true;
+    }
+    let is_stream = transport != Some(TransportKind::Datagram);
+    if is_stream && is_cut(&scheduled.fault) {
+        // After a cut, a stream retransmits in order.
+        return scheduled.late == Late::InOrder;
+    }
+    match scheduled.fault {
+        // These faults drop nothing that could be delivered later.
+        Fault::Pause { .. } | Fault::Slow { .. } => false,
+        _ => means == Means::Nodes,
+    }
+}
+
+fn is_temporary_cut(scheduled: &Scheduled) -> bool {
+    is_cut(&scheduled.fault) && scheduled.lasts.is_some()
 }
 
 /// Returns whether `fault` blocks all messages on its links.
@@ -103,7 +118,7 @@ pub(super) fn is_cut(fault: &Fault) -> bool {
 fn note_retransmission(planned: &Planned, means: Means, transport: TransportKind, notes: &mut Notes) {
     let Scheduled { fault, lasts, late, .. } = &planned.scheduled;
     let subject = planned.label();
-    if is_cut(fault) && lasts.is_some() && *late == Late::Never {
+    if is_temporary_cut(&planned.scheduled) && *late == Late::Never {
         let can_break = means == Means::World && !transport.has_datagrams();
         let condition = if can_break { " until its connection breaks" } else { "" };
         notes.add(format!(

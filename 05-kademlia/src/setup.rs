@@ -181,7 +181,7 @@ impl Setup for Roles {
 
     const PROTOCOL: &'static str = "kademlia";
     const STORM_TEST: &'static str = "part_e_finds_every_living_value_after_any_storm";
-    const GOAL: &'static str = "after the storm, every value that a running node stores is found";
+    const GOAL: &'static str = "after the storm, the client's requests are answered, and every value that a running node stores is found";
     const SETTLED: Option<&'static str> = Some(FOUND);
 
     fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
@@ -319,6 +319,11 @@ impl Setup for Roles {
         sim.run_for(length - length / 2);
     }
 
+    /// Checks the liveness goal. A failure names the keys that the client has not found.
+    fn recover(&self, sim: &mut Sim<Node>, done: &mut dyn FnMut(&Sim<Node>) -> bool) {
+        sim.must_reach_explained(Self::GOAL, self.patience(), done, &missing_values);
+    }
+
     /// Chooses the nodes that keep running once the faults stop: the workload generator, the bootstrap nodes,
     /// and at least 2/3 of the other `usable` nodes.
     fn core(&self, usable: &[NodeId], random: &mut Random) -> Vec<NodeId> {
@@ -451,6 +456,40 @@ impl Setup for Roles {
             Node::Client(client) => client.requests() <= 2,
         }
     }
+}
+
+/// Describes the stored values that `client` did not find when it last looked up all of them. Returns `None` for any
+/// other node, and if an earlier round of lookups has found them all.
+fn missing_values(sim: &Sim<Node>, client: NodeId) -> Option<String> {
+    if sim.coverage().count(FOUND) > 0 {
+        return None;
+    }
+    let keys = sim.outputs().iter().rev().find_map(|record| match &record.output {
+        Output::Missed(keys) if record.node == client => Some(keys),
+        _ => None,
+    })?;
+
+    let mut missing = Vec::new();
+    for key in keys {
+        let names = holders(sim, *key);
+        if !names.is_empty() {
+            missing.push(format!("key {key:.8} (stored at {})", names.join(" ")));
+        }
+    }
+    if missing.is_empty() { None } else { Some(format!("a lookup that finds {}", missing.join(", "))) }
+}
+
+/// Returns the names of the running nodes that store an unexpired value under `key`.
+fn holders(sim: &Sim<Node>, key: Id) -> Vec<&str> {
+    let mut names = Vec::new();
+    for node in sim.nodes() {
+        if let Some(Node::Peer(peer)) = sim.process(node)
+            && peer.values().get(key, sim.now()).is_some()
+        {
+            names.push(sim.name(node));
+        }
+    }
+    names
 }
 
 /// Returns the name of a full node: `n1`, `n2`, …

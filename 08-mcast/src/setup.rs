@@ -23,8 +23,15 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-/// The liveness property, which is checked once a simulation has stopped injecting faults.
-pub const GOAL: &str = "(7) liveness: once faults stop, each receiver delivers or reports as lost every message published since it joined";
+/// The liveness property, which is checked once a simulation has stopped injecting faults. The last message never
+/// leaves the transmit window, so a receiver must not report it as lost.
+pub const GOAL: &str = "(7) liveness: once faults stop, each receiver delivers each source's last message, unless it joined after that message";
+
+/// Replaces [`GOAL`] after a storm that has dropped every repair, so that the receivers had to give up.
+const GOAL_WITHOUT_REPAIRS: &str = "(7) liveness: once faults stop, each receiver delivers or reports as lost every message published since it joined";
+
+/// The liveness property that is checked last.
+const ENDS_REPORTED: &str = "(7) liveness: when a source ends its session, each receiver reports that once";
 
 /// The `[roles]` table of an experiment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,32 +120,69 @@ impl Roles {
 
     /// Returns whether every running receiver has delivered, or reported as lost, every packet sent so far.
     fn all_packets_processed(&self, sim: &Sim<Node>) -> bool {
-        for source in self.sources() {
-            let newest = sim.outputs().iter().rev().find_map(|record| match record.output {
-                Output::Published { sqn, .. } if record.node == source => Some(sqn),
-                _ => None,
-            });
-            for receiver in self.receivers_up(sim) {
-                let Some(session) = receiver.sessions().get(&Roles::tsi(source)) else { return false };
-                let is_past_newest = newest.is_none_or(|newest| session.window.next().ahead_of(newest) > 0);
-                if !session.window.is_complete() || !is_past_newest {
-                    return false;
-                }
-            }
-        }
-        true
+        self.sources().all(|source| {
+            let newest = newest_packet(sim, source);
+            self.receivers_up(sim).all(|receiver| has_processed(receiver, source, newest))
+        })
     }
 
     /// Returns whether every running receiver has reported the end of every session since its last restart.
     fn all_ends_reported(&self, sim: &Sim<Node>) -> bool {
-        self.receivers().filter(|receiver| sim.is_up(*receiver)).all(|receiver| {
-            let first_output = sim.first_output_index(receiver).unwrap_or_default();
-            let ends = sim.outputs()[first_output..]
-                .iter()
-                .filter(|record| record.node == receiver && matches!(record.output, Output::Ended { .. }))
-                .count();
-            ends == self.sources as usize
+        let mut running = self.receivers().filter(|receiver| sim.is_up(*receiver));
+        running.all(|receiver| reported_ends(sim, receiver) == self.sources as usize)
+    }
+
+    /// Describes the first thing that `node` lacks for [`GOAL`].
+    fn missing_message(&self, sim: &Sim<Node>, node: NodeId) -> Option<String> {
+        let life = |node| sim.first_output_index(node);
+        let progress = Progress::<Node>::new(sim.outputs(), &life);
+        let is_receiver = matches!(sim.process(node), Some(Node::Receiver(_)));
+        for source in self.sources() {
+            let Publications { messages, last } = *progress.fold_since_start(source, Publications::add);
+            if messages != self.messages {
+                if node == source {
+                    let all = plural(self.messages, "message");
+                    return Some(format!(
+                        "the transmission of {all}, but has reported {messages} as published"
+                    ));
+                }
+            } else if is_receiver && !has_last_message(&progress, node, source, last, messages) {
+                let sessions = progress.fold_since_start(node, Reception::add);
+                let state = match sessions.get(&Roles::tsi(source)) {
+                    Some(reception) => reception.describe(),
+                    None => "has not joined its session".to_owned(),
+                };
+                let number = messages.saturating_sub(1);
+                return Some(format!("message {number} of {}, but {state}", sim.name(source)));
+            }
+        }
+        None
+    }
+
+    /// Describes the first thing that `node` lacks for [`GOAL_WITHOUT_REPAIRS`].
+    fn missing_packet(&self, sim: &Sim<Node>, node: NodeId) -> Option<String> {
+        let Node::Receiver(receiver) = sim.process(node)? else { return None };
+        let source =
+            self.sources().find(|source| !has_processed(receiver, *source, newest_packet(sim, *source)))?;
+        let name = sim.name(source);
+        Some(match receiver.sessions().get(&Roles::tsi(source)) {
+            Some(session) => format!("the packets of {name} from {} on", session.window.next()),
+            None => format!("the packets of {name}, but has not joined its session"),
         })
+    }
+
+    /// Describes what `node` lacks for [`ENDS_REPORTED`].
+    fn missing_end(&self, sim: &Sim<Node>, node: NodeId) -> Option<String> {
+        let Node::Receiver(_) = sim.process(node)? else { return None };
+        let ends = reported_ends(sim, node);
+        if ends == self.sources as usize {
+            return None;
+        }
+        Some(format!(
+            "the end of {}, but has reported {}",
+            plural(self.sources, "session"),
+            plural(ends, "end")
+        ))
     }
 
     fn work(&self, source: NodeId) -> Work {
@@ -280,10 +324,16 @@ impl Setup for Roles {
 
     /// Checks the liveness goal, then ends the sessions and checks that the receivers report that.
     fn recover(&self, sim: &mut Sim<Node>, done: &mut dyn FnMut(&Sim<Node>) -> bool) {
-        let no_repairs = drops_all_repairs(sim);
-        sim.must_reach(GOAL, Setup::patience(self), |sim| {
-            done(sim) || (no_repairs && self.all_packets_processed(sim))
-        });
+        let within = Setup::patience(self);
+        if drops_all_repairs(sim) {
+            let is_reached = |sim: &Sim<Node>| done(sim) || self.all_packets_processed(sim);
+            sim.must_reach_explained(GOAL_WITHOUT_REPAIRS, within, is_reached, &|sim, node| {
+                self.missing_packet(sim, node)
+            });
+        } else {
+            sim.must_reach_explained(GOAL, within, done, &|sim, node| self.missing_message(sim, node));
+        }
+
         // Ask the sources to end up to 10 times. A receiver ignores the source path messages (SPMs) that
         // announce the end if a later heartbeat overtakes them.
         for _ in 0..10 {
@@ -294,7 +344,12 @@ impl Setup for Roles {
                 return;
             }
         }
-        sim.must_reach(GOAL, Duration::ZERO, |sim| self.all_ends_reported(sim));
+        sim.must_reach_explained(
+            ENDS_REPORTED,
+            Duration::ZERO,
+            |sim| self.all_ends_reported(sim),
+            &|sim, node| self.missing_end(sim, node),
+        );
     }
 
     /// Chooses the nodes that must make progress: all sources, and a random subset of the receivers.
@@ -393,6 +448,30 @@ fn has_no_gaps(receiver: &Receiver) -> bool {
     receiver.sessions().values().all(|session| session.window.is_complete())
 }
 
+/// Returns the last packet that `source` has sent, if there is one.
+fn newest_packet(sim: &Sim<Node>, source: NodeId) -> Option<Sqn> {
+    sim.outputs().iter().rev().find_map(|record| match record.output {
+        Output::Published { sqn, .. } if record.node == source => Some(sqn),
+        _ => None,
+    })
+}
+
+/// Returns whether `receiver` has delivered, or reported as lost, every packet of `source` up to `newest`.
+fn has_processed(receiver: &Receiver, source: NodeId, newest: Option<Sqn>) -> bool {
+    let Some(session) = receiver.sessions().get(&Roles::tsi(source)) else { return false };
+    let is_past_newest = newest.is_none_or(|newest| session.window.next().ahead_of(newest) > 0);
+    session.window.is_complete() && is_past_newest
+}
+
+/// Returns how often `receiver` has reported the end of a session since its last restart.
+fn reported_ends(sim: &Sim<Node>, receiver: NodeId) -> usize {
+    let first_output = sim.first_output_index(receiver).unwrap_or_default();
+    sim.outputs()[first_output..]
+        .iter()
+        .filter(|record| record.node == receiver && matches!(record.output, Output::Ended { .. }))
+        .count()
+}
+
 /// What a source has published.
 #[derive(Clone, Copy, Default)]
 struct Publications {
@@ -419,6 +498,7 @@ struct Reception {
     highest_number: Option<u32>,
     /// The first packet that it expected, each time it joined.
     joined_at: Vec<Sqn>,
+    lost_packets: u64,
 }
 
 impl Reception {
@@ -429,8 +509,19 @@ impl Reception {
                 reception.highest_number = reception.highest_number.max(Work::number(message));
             }
             Output::Joined { tsi, next } => sessions.entry(*tsi).or_default().joined_at.push(*next),
+            Output::Lost { tsi, packets } => {
+                sessions.entry(*tsi).or_default().lost_packets += u64::from(*packets)
+            }
             _ => {}
         }
+    }
+
+    fn describe(&self) -> String {
+        let delivered = match self.highest_number {
+            Some(number) => format!("none after message {number}"),
+            None => "none".to_owned(),
+        };
+        format!("has delivered {delivered} and reported {} as lost", plural(self.lost_packets, "packet"))
     }
 }
 

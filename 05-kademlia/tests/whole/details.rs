@@ -116,3 +116,33 @@ mod picture {
         );
     }
 }
+
+mod liveness {
+    use kademlia::message::Output;
+    use kademlia::setup::Roles;
+    use simnet::lab::Setup;
+    use simnet::{Chance, Fault, Sim};
+    use std::time::Duration;
+
+    #[test]
+    fn failure_names_each_missing_key_and_its_holders() {
+        // Without `Found`, a lookup succeeds only at a node that stores the value itself.
+        let roles =
+            Roles { k: 2, alpha: 2, values: 10, refresh: Duration::from_secs(5).into(), ..Roles::default() };
+        let mut sim = Sim::new(1, &roles.cluster());
+        let chance = Chance::percent(100);
+        sim.begin(Fault::Filter { message: "Found".into(), from: Vec::new(), to: Vec::new(), chance });
+
+        roles.recover(&mut sim, &mut |_| false);
+
+        let got = &sim.violation().expect("the goal is unreachable").got;
+        assert!(got.contains("client waits for a lookup that finds key "), "{got}");
+        let missed = sim.outputs().iter().rev().find_map(|record| match &record.output {
+            Output::Missed(keys) => Some(keys),
+            _ => None,
+        });
+        for key in missed.expect("the client has looked up all values") {
+            assert!(got.contains(&format!("key {key:.8} (stored at n")), "{got}");
+        }
+    }
+}

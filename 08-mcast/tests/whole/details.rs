@@ -59,3 +59,51 @@ mod expiry {
         assert!(warnings[0].contains("is back after its session expired"), "{warnings:?}");
     }
 }
+
+mod liveness {
+    use mcast::setup::{GOAL, Roles};
+    use simnet::lab::Setup;
+    use simnet::{Chance, Fault, Sim};
+    use std::time::Duration;
+
+    /// A seed whose storm would not drop every repair.
+    const SEED: u64 = 17;
+
+    #[test]
+    fn failure_names_the_receiver_that_lost_the_last_message() {
+        let roles = Roles { messages: 1, ..Roles::default() };
+        let mut sim = Sim::new(SEED, &roles.cluster());
+        for message in ["ODATA", "RDATA"] {
+            let to = vec!["r5".into()];
+            sim.begin(Fault::Filter {
+                message: message.into(),
+                from: Vec::new(),
+                to,
+                chance: Chance::percent(100),
+            });
+        }
+
+        roles.recover(&mut sim, &mut |_| false);
+
+        let violation = sim.violation().expect("r5 receives no data");
+        assert_eq!(violation.rule, GOAL);
+        let line = "r5 waits for message 0 of s1, but has delivered none and reported 1 packet as lost";
+        assert!(violation.got.contains(line), "{violation}");
+        assert!(violation.got.contains("r4 has no pending work"), "{violation}");
+    }
+
+    #[test]
+    fn failure_names_the_receiver_that_reports_no_end() {
+        let roles = Roles::default();
+        let mut sim = Sim::new(SEED, &roles.cluster());
+        sim.run_for(Duration::from_secs(1));
+        sim.begin(Fault::Isolate { node: "r5".into() });
+
+        roles.recover(&mut sim, &mut |_| true);
+
+        let violation = sim.violation().expect("r5 does not receive the end");
+        assert!(violation.rule.contains("ends its session"), "{violation}");
+        assert!(violation.got.contains("r5 waits for the end of 1 session"), "{violation}");
+        assert!(violation.got.contains("r4 has no pending work"), "{violation}");
+    }
+}

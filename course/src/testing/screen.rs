@@ -5,6 +5,7 @@ use crate::testing::notation;
 use course_run::{picture, show};
 use simnet::diagram::{self, Options};
 use simnet::lab::result::terminal;
+use simnet::sim::is_idle_line;
 use simnet::text;
 use std::io::stdout;
 use std::path::Path;
@@ -17,10 +18,15 @@ const MIN_WIDTH: usize = 40;
 const MIN_PRINT_LINES: usize = 5;
 /// A long line of a violation keeps at least this many lines on the screen: its start and its end.
 const MIN_WRAPPED_LINES: usize = 2;
+/// A violation gets this many lines before prints and events get theirs: enough for its invariant and its values.
+const MIN_VIOLATION_LINES: usize = 4;
+/// The same for a violation that lists idle nodes, so that the first waiting node has room too.
+const MIN_STALL_LINES: usize = 7;
 
-/// The labels of the lines that name files, most useful first. They are shown only if there is room.
-const FILE_LABELS: [&str; 6] =
-    ["page: ", "explore: ", "scenario: ", "shortened: ", "trace: ", "logs and history: "];
+/// The label of the line that names the run's page. It is always shown, because the page has all that the screen omits.
+const PAGE_LABEL: &str = "page: ";
+/// The labels of the lines that name other files, most useful first. They are shown only if there is room.
+const FILE_LABELS: [&str; 5] = ["explore: ", "scenario: ", "shortened: ", "trace: ", "logs and history: "];
 
 /// The room that a failure may take.
 #[derive(Clone, Copy)]
@@ -62,9 +68,11 @@ pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
     }
 
     let print_lines = if parts.prints.is_empty() { 0 } else { MIN_PRINT_LINES.min(parts.prints.len() + 1) };
-    let shared = height.saturating_sub(height_of(&parts.details, width) + print_lines);
+    let available = height.saturating_sub(height_of(&parts.details, width));
+    let reserved = parts.min_violation_lines().min(available);
+    let shared = available.saturating_sub(print_lines).max(reserved);
     // The violation may take 3 of 5 shared lines, and those that the events leave.
-    let event_lines = shared - parts.violation.len().min(shared * 3 / 5);
+    let event_lines = shared - parts.violation.len().min(shared * 3 / 5).max(reserved);
     let events = match &trace {
         Some(trace) => {
             let color = terminal::use_color(&stdout());
@@ -72,7 +80,7 @@ pub fn render(failure: &Failure, command: Option<&str>, room: Room) -> String {
         }
         None => shorten(&parts.rest, event_lines),
     };
-    let mut head = shorten(&parts.violation, shared.saturating_sub(events.lines().count())) + &parts.details;
+    let mut head = parts.fit_violation(shared.saturating_sub(events.lines().count())) + &parts.details;
 
     let mut left = height.saturating_sub(height_of(&head, width) + events.lines().count());
     let prints = format_prints(&parts.prints, failure, left, width);
@@ -102,7 +110,9 @@ fn wrap_prints(printed: &str, width: usize) -> Vec<String> {
 struct Parts {
     /// The invariant and its values, or the message of any other panic.
     violation: Vec<String>,
-    /// The seed and the commands. They are not wrapped, so that they can be copied.
+    /// Whether `violation` lists nodes that wait for nothing. Their lines are its last ones.
+    has_idle_nodes: bool,
+    /// The seed, the commands and the page. They are not wrapped, so that they can be copied.
     details: String,
     files: Vec<String>,
     /// What the test has written below its violation, such as a diagram.
@@ -116,11 +126,9 @@ impl Parts {
     fn of(failure: &Failure, has_diagram: bool, Room { width, height }: Room) -> Self {
         let Sections { earlier, mut report } = failure.sections();
         let mut parts = Parts::default();
+        let page = take_file_lines(&mut report, PAGE_LABEL).concat();
         for label in FILE_LABELS {
-            let is_file = |line: &mut String| line.strip_prefix("  ").unwrap_or(line).starts_with(label);
-            for line in report.extract_if(.., is_file) {
-                parts.files.push(format!("  {}\n", relative(line.trim_start())));
-            }
+            parts.files.extend(take_file_lines(&mut report, label));
         }
 
         let indented = report.iter().skip(1).take_while(|line| line.starts_with(' ')).count();
@@ -128,15 +136,24 @@ impl Parts {
         let seed = report[..end].iter().position(|line| line.starts_with("  seed: ")).unwrap_or(end);
         parts.is_cut = cut_common_start(&mut report[..seed], width);
         let mut violation = Vec::new();
+        let mut idle_nodes = Vec::new();
         for line in &report[..seed] {
             let line = if has_diagram { &notation::as_in_diagrams(line) } else { line };
-            violation.push(wrap(line, width));
+            if line.starts_with("    ") && is_idle_line(line) {
+                idle_nodes.extend(wrap(line, width));
+            } else {
+                violation.push(wrap(line, width));
+            }
         }
         parts.is_cut |= cut_longest(&mut violation, if has_diagram { height / 2 } else { height - 1 });
         parts.violation = violation.concat();
+        parts.has_idle_nodes = !idle_nodes.is_empty();
+        parts.violation.extend(idle_nodes);
+
         for line in &report[seed..end] {
             parts.details.push_str(&format!("{line}\n"));
         }
+        parts.details.push_str(&page);
         // The box of a diagram repeats the violation.
         for line in report[end..].iter().filter(|line| !line.is_empty() && !line.starts_with(['╔', '║', '╚']))
         {
@@ -147,6 +164,26 @@ impl Parts {
         parts.prints = wrap_prints(&printed, width);
         parts
     }
+
+    fn min_violation_lines(&self) -> usize {
+        self.violation.len().min(if self.has_idle_nodes { MIN_STALL_LINES } else { MIN_VIOLATION_LINES })
+    }
+
+    /// Formats the violation in `height` lines. Idle nodes are omitted before anything else.
+    fn fit_violation(&self, height: usize) -> String {
+        if self.has_idle_nodes && (2..self.violation.len()).contains(&height) {
+            let (kept, omitted) = self.violation.split_at(height - 1);
+            format!("{}\n{}", kept.join("\n"), omission_marker(omitted.len()))
+        } else {
+            shorten(&self.violation, height)
+        }
+    }
+}
+
+/// Removes the lines that name a file after `label` from `report`, and formats them for the screen.
+fn take_file_lines(report: &mut Vec<String>, label: &str) -> Vec<String> {
+    let is_file = |line: &mut String| line.strip_prefix("  ").unwrap_or(line).starts_with(label);
+    report.extract_if(.., is_file).map(|line| format!("  {}\n", relative(line.trim_start()))).collect()
 }
 
 /// Shortens what the values of `expected` and `got` have in common at their start, if that is longer than two lines.
@@ -254,11 +291,15 @@ fn shorten(lines: &[String], height: usize) -> String {
     for run in kept.chunk_by(|one, other| !one && !other) {
         match run.len() {
             1 => text.push_str(&format!("{}\n", lines[index])),
-            omitted => text.push_str(&format!("    … {} omitted …\n", show::count(omitted, "line"))),
+            omitted => text.push_str(&omission_marker(omitted)),
         }
         index += run.len();
     }
     text
+}
+
+fn omission_marker(lines: usize) -> String {
+    format!("    … {} omitted …\n", show::count(lines, "line"))
 }
 
 /// Returns whether `line` begins a value, marks an operation of a history, or names the columns of a diagram.
@@ -286,6 +327,37 @@ mod tests {
                 for line in ["rule broken: x\n", "  got: y\n", "step 80\n", "  more: the command\n"] {
                     assert!(screen.contains(line), "no {line:?} in:\n{screen}");
                 }
+            }
+        }
+    }
+
+    #[test]
+    fn stalled_run_keeps_its_waiting_node_and_its_page() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("run.jsonl");
+        let header = r#"{"simnet_trace":1,"lab":"x","seed":1,"world":"sim","nodes":["a"],"run":""}"#;
+        let mut trace = vec![header.to_owned()];
+        for step in 0..100 {
+            trace.push(format!(r#"{{"at":{step},"seq":{step},"kind":"timer","node":"a","name":"Retry"}}"#));
+        }
+        std::fs::write(&path, trace.join("\n")).unwrap();
+
+        for waiting in [0, 9, 19] {
+            let mut nodes =
+                ["    b has no pending work (no timer set)", "    c is down (no timer set)"].repeat(10);
+            nodes[waiting] = "    a waits for a reply (no timer set)";
+            let failure = Failure::read(&format!(
+                "{}rule broken: x\n  expected: y\n  got: z\n{}\n  seed: 1\n  replay: it\n  trace: {}\n  page: x.html",
+                "a print\nanother\n".repeat(9),
+                nodes.join("\n"),
+                path.display()
+            ));
+
+            for height in MIN_HEIGHT..50 {
+                let screen = render(&failure, None, Room { height, ..ROOM });
+                assert!(height_of(&screen, ROOM.width) <= height, "{screen}");
+                assert!(screen.contains("  got: z\n    a waits for a reply"), "{screen}");
+                assert!(screen.contains("  page: x.html\n"), "{screen}");
             }
         }
     }

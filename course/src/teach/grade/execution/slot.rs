@@ -5,11 +5,10 @@ use crate::prebuilt;
 use crate::teach::grade::args::MAX_SLOTS;
 use crate::teach::grade::isolation::confine::{Isolation, Mount};
 use crate::tree::{self, Tree, set_mode};
-use anyhow::{Context, Result};
+use anyhow::{Result, anyhow};
 use course_run::lab::Lab;
 use course_run::workspace::files;
 use std::fs;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 /// The path of the workspace inside the sandbox.
@@ -180,6 +179,6 @@ fn chown_recursive(path: &Path, user: u32) -> Result<()> {
 /// Returns 128 random bits in hexadecimal.
 pub fn secret() -> Result<String> {
     let mut bytes = [0; 16];
-    fs::File::open("/dev/urandom")?.read_exact(&mut bytes).context("cannot read /dev/urandom")?;
+    getrandom::fill(&mut bytes).map_err(|error| anyhow!("cannot generate a random secret: {error}"))?;
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }

@@ -13,6 +13,7 @@ pub mod submit;
 pub mod unsafe_code;
 
 use crate::learn::selection::Selection;
+use crate::testing::failure::Cause;
 use crate::testing::graded::{Graded, Report, TestRun, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::test::failure_heading;
@@ -240,9 +241,7 @@ fn run_once(run: &TestRun, deadline: &mut Deadline) -> Result<Vec<Graded>> {
 /// Whether the out-of-memory killer or another process ended the test.
 fn was_killed(result: &Graded) -> bool {
     let Verdict::Failed(failure) = &result.verdict else { return false };
-    // The first line of a crash gives the exit status.
-    let status = failure.text.lines().next().unwrap_or_default();
-    failure.crashed && (status.contains("SIGKILL") || status.contains("SIGTERM"))
+    failure.cause == Cause::Killed
 }
 
 /// The environment variable that makes property tests generate the same cases for every submission.

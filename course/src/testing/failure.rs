@@ -46,6 +46,31 @@ pub struct Failure {
     /// Whether a signal killed the test process, as after a stack overflow, so that no assertion failed.
     #[serde(skip)]
     pub crashed: bool,
+    /// How the test has ended.
+    #[serde(default)]
+    pub cause: Cause,
+    /// Whether the test has given up waiting for something while a busy machine delayed it.
+    #[serde(default)]
+    pub was_delayed: bool,
+}
+
+/// How a failing test has ended. Its output alone never determines this, because a test can print anything.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Cause {
+    /// The test harness has reported the failure. A saved result without a cause also counts as this.
+    #[default]
+    Reported,
+    /// The process exited or crashed before the test finished.
+    EarlyExit,
+    /// The out-of-memory killer or another process ended the test, with SIGKILL or SIGTERM.
+    Killed,
+    /// The test exceeded a limit on its memory.
+    OutOfMemory,
+    /// The test was stopped after it had used up its time.
+    OutOfTime,
+    /// The test was stopped at its time limit, but may have spent that time waiting for a core.
+    PossiblyStarved,
 }
 
 const UNWRITTEN: &str = "not yet implemented: ";
@@ -53,12 +78,6 @@ const RULE: &str = "rule broken: ";
 /// The text that proptest prints before its minimal failing case. The panics of larger cases appear earlier
 /// in the output.
 const PROPTEST_MINIMAL_CASE: &str = "Test failed: ";
-
-/// The first line of the message for a test that was stopped.
-const TIMED_OUT: &str = "the test timed out and was stopped\n";
-
-/// The start of the message for a test whose process ended before the test did.
-pub const EXITED_EARLY: &str = "the test process exited";
 
 /// The advice for a test that has used too much memory.
 const OUT_OF_MEMORY: &str =
@@ -77,9 +96,6 @@ pub const HEAVY_PRINTING_BYTES: u64 = 1 << 20;
 const CHECK_FOR_A_LOOP: &str = "\
 Check your code for an infinite loop or infinite recursion,
 or for a wait on something that never happens.";
-
-/// The end of the note on a test that has given up waiting while the machine was busy.
-const DELAYED: &str = "for a core, which can cause this timeout; run it again on an idle machine";
 
 /// A shorter delay is unlikely to make a test give up waiting.
 const HARMLESS_DELAY: Duration = Duration::from_secs(5);
@@ -116,18 +132,20 @@ impl Failure {
         let start = starts.filter(|start| *start >= last_lines).min().unwrap_or(output.len());
         let (printed, reason) = output.split_at(start);
 
-        let mut text = format!("{EXITED_EARLY} ({status}) before the test finished");
+        let mut cause = if is_kill(status) { Cause::Killed } else { Cause::EarlyExit };
+        let mut text = format!("the test process exited ({status}) before the test finished");
         if matches!(status.code(), Some(0 | 101)) && !reason.starts_with("error: ") {
             text.push_str(
                 "\nCheck whether your code calls `std::process::exit`, which also terminates the test",
             );
         } else if reason.contains(ALLOCATION_FAILED) {
+            cause = Cause::OutOfMemory;
             text.push_str(&format!("\n{OUT_OF_MEMORY}"));
         }
         if !reason.is_empty() {
             text.push_str(&format!("; its output ended with:\n{reason}"));
         }
-        Failure { crashed: status.code().is_none(), ..Self::read(&text) }.with_last_prints(printed)
+        Failure { crashed: status.code().is_none(), cause, ..Self::read(&text) }.with_last_prints(printed)
     }
 
     /// Returns the failure of a test that was stopped for its memory, after it had printed `output`.
@@ -135,7 +153,7 @@ impl Failure {
         let text = format!(
             "the test used {used_mb} MB of memory, but grading allows only {limit_mb} MB\n{OUT_OF_MEMORY}"
         );
-        Failure { crashed: true, ..Self::read(&text) }.with_last_prints(output)
+        Failure { crashed: true, cause: Cause::OutOfMemory, ..Self::read(&text) }.with_last_prints(output)
     }
 
     /// Adds the end of the `output` of a test that has not finished.
@@ -147,13 +165,13 @@ impl Failure {
 
     /// Returns whether the test has exceeded a limit on its memory.
     pub fn is_out_of_memory(&self) -> bool {
-        self.text.contains(OUT_OF_MEMORY)
+        self.cause == Cause::OutOfMemory
     }
 
     /// Returns the failure of a test that was stopped after `time`. `command` runs it again with a higher limit.
     pub fn of_timeout(time: &OwnTime, command: Option<&str>) -> Self {
         let elapsed = format_duration(time.elapsed);
-        let cause = if time.is_unmeasured {
+        let advice = if time.is_unmeasured {
             format!(
                 "This system does not show for how much of those {elapsed} it waited for a core.\n\
                  The cause may be a busy machine, or code that never returns."
@@ -168,22 +186,28 @@ impl Failure {
             )
         };
 
-        let mut text = format!("{TIMED_OUT}{cause}");
+        let mut text = format!("the test timed out and was stopped\n{advice}");
         if let Some(command) = command {
             text.push_str(&format!("\nOn a slow machine, raise the limit: {command}"));
         }
-        Self::read(&text)
+        let cause =
+            if time.is_unmeasured || time.is_starved() { Cause::PossiblyStarved } else { Cause::OutOfTime };
+        Failure { cause, ..Self::read(&text) }
     }
 
     /// Returns whether the test was stopped at a time limit that it may have reached through no fault of the code.
     pub fn may_be_due_to_load(&self) -> bool {
-        (self.was_stopped() && !self.text.contains(CHECK_FOR_A_LOOP)) || self.text.contains(DELAYED)
+        self.cause == Cause::PossiblyStarved || self.was_delayed
     }
 
     /// Adds a note if the test has given up waiting for something, and the machine has delayed it for longer than it ran.
     pub fn note_delay(&mut self, time: &OwnTime) {
         if self.is_timeout() && time.delay() > time.total().max(HARMLESS_DELAY) {
-            self.text.push_str(&format!("\nThe test waited {} {DELAYED}", format_duration(time.delay())));
+            self.was_delayed = true;
+            self.text.push_str(&format!(
+                "\nThe test waited {} for a core, which can cause this timeout; run it again on an idle machine",
+                format_duration(time.delay())
+            ));
         }
     }
 
@@ -196,12 +220,12 @@ impl Failure {
 
     /// Returns whether the test was stopped or has crashed, so that only the end of its output is kept.
     pub fn has_lost_output(&self) -> bool {
-        self.was_stopped() || self.text.starts_with(EXITED_EARLY) || self.is_out_of_memory()
+        self.cause != Cause::Reported
     }
 
     /// Returns whether the test was stopped at its time limit.
     pub fn was_stopped(&self) -> bool {
-        self.text.starts_with(TIMED_OUT)
+        matches!(self.cause, Cause::OutOfTime | Cause::PossiblyStarved)
     }
 
     /// Returns whether the test waited in vain, or was stopped at its time limit.
@@ -415,6 +439,20 @@ impl<'a> Parser<'a> {
     }
 }
 
+/// Returns whether SIGKILL or SIGTERM has ended a process.
+#[cfg(unix)]
+fn is_kill(status: ExitStatus) -> bool {
+    use std::os::unix::process::ExitStatusExt;
+    const SIGKILL: i32 = 9;
+    const SIGTERM: i32 = 15;
+    matches!(status.signal(), Some(SIGKILL | SIGTERM))
+}
+
+#[cfg(not(unix))]
+fn is_kill(_status: ExitStatus) -> bool {
+    false
+}
+
 /// Locations in the standard library are absolute paths, and do not help a student.
 fn is_in_workspace(place: &str) -> bool {
     !place.starts_with('/')
@@ -476,6 +514,42 @@ mod tests {
         let failure = Failure::of_timeout(&OwnTime { cpu: Duration::from_secs(21), ..waited }, None);
         assert!(failure.text.contains("infinite loop") && !failure.may_be_due_to_load(), "{}", failure.text);
         assert!(failure.text.contains("computed for 21.0 s and slept for 0.0 s"), "{}", failure.text);
+    }
+
+    #[test]
+    fn cause_is_saved_and_never_taken_from_the_text() {
+        let waited = OwnTime { elapsed: Duration::from_secs(400), ..OwnTime::default() };
+        let mut delayed = Failure::read("rule broken: x\n  got: timed out");
+        delayed.note_delay(&waited);
+        for failure in [Failure::of_timeout(&waited, None), Failure::of_memory_limit(900, 512, ""), delayed] {
+            let saved: Failure = serde_json::from_str(&serde_json::to_string(&failure).unwrap()).unwrap();
+            assert!(saved.may_be_due_to_load() || saved.is_out_of_memory(), "{saved:?}");
+
+            let printed = Failure::read(&failure.text);
+            assert!(!printed.may_be_due_to_load() && !printed.has_lost_output(), "{printed:?}");
+        }
+    }
+
+    #[test]
+    fn saved_failure_without_a_cause_opens() {
+        let saved = r#"{"rule":"x","drawn":false,"text":"rule broken: x"}"#;
+        assert_eq!(serde_json::from_str::<Failure>(saved).unwrap(), Failure::read("rule broken: x"));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn early_exit_is_classified_by_its_signal_and_last_output() {
+        use std::os::unix::process::ExitStatusExt;
+        let [success, sigabrt, sigkill, sigterm] = [0, 6, 9, 15].map(ExitStatus::from_raw);
+        for (status, output, cause) in [
+            (success, "", Cause::EarlyExit),
+            (sigabrt, "", Cause::EarlyExit),
+            (sigabrt, "memory allocation of 8 bytes failed", Cause::OutOfMemory),
+            (sigkill, "", Cause::Killed),
+            (sigterm, "", Cause::Killed),
+        ] {
+            assert_eq!(Failure::of_early_exit(status, output).cause, cause, "{status}");
+        }
     }
 
     #[test]

@@ -766,7 +766,13 @@ fn part_f_each_sample_once_in_its_publishers_order() {
     effects(|turn| asked = incoming.heard(&foreign, turn));
     expect_that("a publication on an unsubscribed topic is rejected", "`heard` returns false", !asked, asked);
     effects(|turn| {
-        assert!(incoming.heard(&publication(Topic::Light, "p", Content::End { samples: 6 }), turn))
+        let is_accepted = incoming.heard(&publication(Topic::Light, "p", Content::End { samples: 6 }), turn);
+        expect_that(
+            "an end marker on a subscribed topic is accepted",
+            "`heard` returns true",
+            is_accepted,
+            is_accepted,
+        );
     });
     expect(
         "an end marker that overtakes the last samples does not end the stream",

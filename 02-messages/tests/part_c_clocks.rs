@@ -8,6 +8,7 @@ use messages::clocks::rules::situation;
 use messages::clocks::setup::Roles;
 use messages::clocks::{LamportClock, Stamp, VectorClock};
 use simnet::lab::{Setup, TestCase};
+use simnet::rule::expect;
 use simnet::{Campaign, NodeId, this_test};
 use std::cmp::Ordering;
 
@@ -28,10 +29,10 @@ fn vector(counts: [u64; 3]) -> VectorClock {
 /// Both clocks start at 0, which shows that the setup works.
 #[test]
 fn part_c_nothing_has_happened_yet() {
-    assert_eq!(LamportClock::default().time(), 0, "rule broken: a Lamport clock starts at 0");
+    expect("a Lamport clock starts at 0", 0, LamportClock::default().time());
     let clock = VectorClock::new(3);
     let known = [P, Q, R].map(|process| clock.of(process));
-    assert_eq!(known, [0, 0, 0], "rule broken: a vector clock starts with all entries at 0");
+    expect("a vector clock starts with all entries at 0", [0, 0, 0], known);
 }
 
 /// A Lamport clock advances with every event, and the event gets the new time.

@@ -17,6 +17,7 @@ use simnet::delay::Micros;
 use simnet::hub::{Fifo, Reorder};
 use simnet::lab::{Setup, TestCase};
 use simnet::random::Purpose;
+use simnet::rule::expect;
 use simnet::solo::Sent;
 use simnet::swarm::{NetworkConditions, Swarm};
 use simnet::{Campaign, Delay, NodeId, Observe, Random, Sim, Solo, Trial, this_test};
@@ -45,7 +46,7 @@ fn describe(messages: &[(NodeId, Message)]) -> String {
 #[track_caller]
 fn request(solo: &mut Solo<Mutex>) -> (Stamp, Vec<Sent<Message>>) {
     let (timer, sent) = solo.fire_next_timer().expect("the timer for the next request should be set");
-    assert_eq!(timer, Timer::Want);
+    expect("the next timer of an idle process starts its request", Timer::Want, timer);
     let requests: Vec<Stamp> = sent
         .iter()
         .filter_map(|sent| match sent.message {
@@ -191,7 +192,7 @@ fn part_c_a_release_is_told_to_all_and_makes_room_in_the_queue() {
         true,
     );
     let (timer, sent) = solo.fire_next_timer().expect("the timer for the release should be set");
-    assert_eq!(timer, Timer::Done);
+    expect("the next timer of the holder releases the resource", Timer::Done, timer);
     let receivers: Vec<NodeId> = sent
         .iter()
         .filter(|sent| matches!(sent.message, Message::Release(at) if at > first && at.process == ME))
@@ -220,7 +221,7 @@ fn part_c_hands_over_in_the_order_of_sending_and_once() {
         };
         orders = orders.into_iter().flat_map(longer).filter(twice).collect();
     }
-    assert_eq!(orders.len(), 2_520);
+    expect("the test generates every order of arrival", 2_520, orders.len());
     for order in orders {
         let mut incoming = Incoming::default();
         let mut delivered = Vec::new();
@@ -260,7 +261,7 @@ fn part_c_excludes_and_serves_everybody_in_any_weather_that_keeps_order() {
 /// Checks the test's own assumption that the simulated channels are FIFO.
 fn expect_no_reordering(sim: &mut Sim<Mutex>) {
     let reordered = sim.tally().faults().get("reorder").copied().unwrap_or(0);
-    assert_eq!(reordered, 0, "the simulated network should not reorder messages");
+    expect("the simulated network should not reorder messages", 0, reordered);
 }
 
 /// Each use of the resource costs a request, an acknowledgment and a release per other process.

@@ -117,7 +117,7 @@ fn part_d_without_snapshots_nothing_is_recorded() {
 fn part_d_an_initiator_records_its_state_and_sends_a_marker_along_every_channel() {
     let (mut solo, _) = branch(1);
     let (timer, sent) = solo.fire_next_timer().expect("the snapshot timer should be set");
-    assert_eq!(timer, Timer::Snapshot);
+    simnet::rule::expect("the first timer of an initiator starts the snapshot", Timer::Snapshot, timer);
     expect(
         "the marker-sending rule: one marker is sent on each outgoing channel",
         sent,
@@ -248,7 +248,7 @@ fn part_d_snapshots_add_up_in_any_weather_that_keeps_order() {
         .run(|trial| {
             let sim = TestCase::<BankRoles>::from_seed(trial.seed).check_safety_and_liveness(trial);
             let reordered = sim.tally().faults().get("reorder").copied().unwrap_or(0);
-            assert_eq!(reordered, 0, "the simulated network should not reorder messages");
+            simnet::rule::expect("the simulated network should not reorder messages", 0, reordered);
             sim
         });
 }

@@ -8,6 +8,7 @@ use paxos::quorum::majority;
 use paxos::setup;
 use paxos::{Ballot, Message, Node, Proposal, Roles, Timeouts, Timer, Value, View};
 use simnet::lab::TestCase;
+use simnet::rule::expect;
 use simnet::solo::Sent;
 use simnet::swarm::NetworkConditions;
 use simnet::{Campaign, Chance, NodeId, Observe, Solo, this_test};
@@ -136,7 +137,7 @@ fn part_b_waits_for_a_request() {
         describe(&sent)
     );
     let View::Proposer { phase, .. } = solo.process().view() else { panic!("the node is a proposer") };
-    assert_eq!(phase, "idle");
+    expect("a proposer is idle before the first request", "idle", phase);
 }
 
 #[test]

@@ -11,12 +11,16 @@ fn data(text: &str) -> Data {
 #[test]
 fn part_a_empty_window_ends_before_it_begins() {
     let window = TransmitWindow::new(Sqn(0), 3);
-    assert_eq!((window.trail(), window.lead()), (Sqn(0), Sqn(u32::MAX)), "(trail, lead) of an empty window");
+    expect(
+        "an empty window ends just before it begins (trail, lead)",
+        (Sqn(0), Sqn(u32::MAX)),
+        (window.trail(), window.lead()),
+    );
 }
 
 #[test]
 fn part_a_number_after_the_last_is_zero() {
-    assert_eq!(Sqn(u32::MAX).plus(1), Sqn(0));
+    expect("0 follows u32::MAX", Sqn(0), Sqn(u32::MAX).plus(1));
     expect("0 is 1 ahead of u32::MAX", 1, Sqn(0).ahead_of(Sqn(u32::MAX)));
     expect("u32::MAX is 1 behind 0", -1, Sqn(u32::MAX).ahead_of(Sqn(0)));
 }
@@ -25,15 +29,15 @@ fn part_a_number_after_the_last_is_zero() {
 fn part_a_later_number_is_less_than_half_the_circle_ahead() {
     for first in [0, 1, 1 << 31, u32::MAX - 5, u32::MAX] {
         for ahead in [0, 1, 1_000, (1 << 31) - 1] {
-            assert_eq!(
-                Sqn(first).plus(ahead).ahead_of(Sqn(first)),
+            expect(
+                format!("{first} + {ahead} is {ahead} ahead of {first}"),
                 ahead as i32,
-                "the distance of {first} + {ahead} from {first}"
+                Sqn(first).plus(ahead).ahead_of(Sqn(first)),
             );
-            assert_eq!(
-                Sqn(first).ahead_of(Sqn(first).plus(ahead)),
+            expect(
+                format!("{first} is {ahead} behind {first} + {ahead}"),
                 -(ahead as i32),
-                "the distance of {first} from {first} + {ahead}"
+                Sqn(first).ahead_of(Sqn(first).plus(ahead)),
             );
         }
     }

@@ -7,7 +7,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use simnet::Time;
-use simnet::rule::expect;
+use simnet::rule::{expect, expect_that};
 use std::time::Duration;
 
 fn message(parts: &[&[u8]]) -> Parts {
@@ -29,11 +29,41 @@ fn unpack(unpacker: &mut Unpacker, packets: &[Data]) -> Vec<Parts> {
         .collect()
 }
 
+fn part_sizes(messages: &[Parts]) -> Vec<Vec<usize>> {
+    messages.iter().map(|parts| parts.iter().map(|part| part.0.len()).collect()).collect()
+}
+
+/// Checks that `got` equals `expected`. Messages can be long, so a failure shows only their sizes, or else the bytes
+/// around the first difference.
+#[track_caller]
+fn expect_messages(rule: &str, expected: &[Parts], got: &[Parts]) {
+    const SHOWN_BYTES: usize = 16;
+    expect(format!("{rule} (the sizes of each message's parts)"), part_sizes(expected), part_sizes(got));
+
+    for (number, (expected, got)) in expected.iter().zip(got).enumerate() {
+        for (part, (expected, got)) in expected.iter().zip(got).enumerate() {
+            let chunks = expected.0.chunks(SHOWN_BYTES).zip(got.0.chunks(SHOWN_BYTES));
+            for (index, (expected, got)) in chunks.enumerate() {
+                let offset = index * SHOWN_BYTES;
+                expect(
+                    format_args!("{rule} (message {number}, part {part}, from byte {offset})"),
+                    expected,
+                    got,
+                );
+            }
+        }
+    }
+}
+
 #[test]
 fn part_b_small_messages_share_a_packet_as_zeromq_packs_them() {
     let packets = packets(&[message(&[b"topic", b"part two"]), message(&[b"E000"])]);
     let expected = b"\0\0\x06\x01topic\x09\0part two\x05\0E000";
-    assert_eq!(packets, [Data::from(expected.to_vec())]);
+    expect(
+        "small messages share one packet, in the format of ZeroMQ",
+        vec![Data::from(expected.to_vec())],
+        packets,
+    );
 }
 
 #[test]
@@ -41,18 +71,25 @@ fn part_b_messages_of_any_size_come_back_whole() {
     let sizes = [0, 1, 253, 254, 255, 1_400, MOST_DATA, 5_000];
     let messages: Vec<Parts> = sizes.iter().map(|size| message(&[b"size", &vec![b'x'; *size]])).collect();
     let packets = packets(&messages);
-    assert!(packets.iter().all(|packet| packet.0.len() <= MOST_DATA));
-    assert_eq!(
-        unpack(&mut Unpacker::default(), &packets),
-        messages,
-        "the unpacked messages differ from the packed ones"
+    let lengths: Vec<usize> = packets.iter().map(|packet| packet.0.len()).collect();
+    let all_fit = lengths.iter().all(|length| *length <= MOST_DATA);
+    expect_that(
+        "each payload fits in a packet",
+        &format!("at most {MOST_DATA} bytes each"),
+        all_fit,
+        lengths,
+    );
+    expect_messages(
+        "the unpacked messages equal the packed ones",
+        &messages,
+        &unpack(&mut Unpacker::default(), &packets),
     );
     // Cut the same stream into payloads of 1 byte, so that every length field is split too.
     let stream = packets.iter().flat_map(|packet| packet.0[2..].to_vec());
     let offset = |index| if index == 0 { 0 } else { 0xff };
     let tiny: Vec<Data> =
         stream.enumerate().map(|(index, byte)| vec![offset(index), offset(index), byte].into()).collect();
-    assert!(unpack(&mut Unpacker::default(), &tiny) == messages, "a frame can be split at any byte");
+    expect_messages("a frame can be split at any byte", &messages, &unpack(&mut Unpacker::default(), &tiny));
 }
 
 #[test]
@@ -61,10 +98,10 @@ fn part_b_late_receiver_begins_at_the_next_message() {
     let packets = packets(&[long, message(&[b"next"]), message(&[b"last"])]);
     for missed in 1..packets.len() {
         let got = unpack(&mut Unpacker::default(), &packets[missed..]);
-        assert_eq!(
-            got,
-            [message(&[b"next"]), message(&[b"last"])],
-            "the messages of a receiver that missed the first {missed} packets"
+        expect_messages(
+            &format!("a receiver that missed the first {missed} packets begins at the next message"),
+            &[message(&[b"next"]), message(&[b"last"])],
+            &got,
         );
     }
 }
@@ -78,10 +115,12 @@ fn part_b_after_a_loss_no_message_is_made_of_two() {
         let mut got = unpack(&mut unpacker, &packets[..lost]);
         unpacker.lost();
         got.extend(unpack(&mut unpacker, &packets[lost + 1..]));
-        assert!(
-            got.len() >= 2 && got.iter().all(|message| messages.contains(message)),
-            "after losing packet {lost}, expected at least 2 of the 4 messages of 2,000 bytes, each intact; got parts of sizes {:?}",
-            got.iter().flatten().map(|part| part.0.len()).collect::<Vec<_>>()
+        let are_intact = got.iter().all(|message| messages.contains(message));
+        expect_that(
+            format!("the loss of packet {lost} affects only the messages in it"),
+            "at least 2 of the 4 messages of 2,000 bytes, each intact",
+            got.len() >= 2 && are_intact,
+            format_args!("parts of sizes {:?}, all intact: {are_intact}", part_sizes(&got)),
         );
     }
 }
@@ -90,25 +129,25 @@ fn part_b_after_a_loss_no_message_is_made_of_two() {
 fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
     let mut bucket = TokenBucket::new(10_000, 1_000);
     let at = |ms: u64| Time::ZERO + Duration::from_millis(ms);
-    assert_eq!(bucket.take(600, at(0)), Ok(()), "a new bucket holds 1,000 tokens");
-    assert_eq!(
-        bucket.take(600, at(0)),
+    expect("a new bucket holds 1,000 tokens", Ok(()), bucket.take(600, at(0)));
+    expect(
+        "200 tokens are missing, which take 20 ms at 10,000 per second",
         Err(Duration::from_millis(20)),
-        "200 tokens are missing, which take 20 ms at 10,000 per second"
+        bucket.take(600, at(0)),
     );
-    assert_eq!(bucket.take(600, at(20)), Ok(()), "after 20 ms, the bucket has exactly 600 tokens");
-    assert_eq!(bucket.take(1_000, at(9_000)), Ok(()), "the bucket is full after a long pause");
-    assert_eq!(
-        bucket.take(1, at(9_000)),
+    expect("after 20 ms, the bucket has exactly 600 tokens", Ok(()), bucket.take(600, at(20)));
+    expect("the bucket is full after a long pause", Ok(()), bucket.take(1_000, at(9_000)));
+    expect(
+        "the level never exceeds the capacity",
         Err(Duration::from_micros(100)),
-        "the level never exceeds the capacity"
+        bucket.take(1, at(9_000)),
     );
-    assert_eq!(
-        bucket.take(5_000, at(9_050)),
+    expect(
+        "an oversized packet waits for a full bucket",
         Err(Duration::from_millis(50)),
-        "an oversized packet waits for a full bucket"
+        bucket.take(5_000, at(9_050)),
     );
-    assert_eq!(bucket.take(5_000, at(9_100)), Ok(()), "an oversized packet passes when the bucket is full");
+    expect("an oversized packet passes when the bucket is full", Ok(()), bucket.take(5_000, at(9_100)));
     expect(
         "an oversized packet costs the bucket's capacity",
         Err(Duration::from_micros(100)),
@@ -137,12 +176,18 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
 #[test]
 fn part_b_malformed_streams_are_refused_without_their_memory() {
     for stream in [&b"\0\0\xff\x7f\0\0\0\0\0\0\0\0"[..], b"\0\0\0", b"\0\x09ab", b"\0", b""] {
-        assert!(Unpacker::default().push(stream).is_err(), "the malformed payload {stream:?} was accepted");
+        let got = Unpacker::default().push(stream);
+        expect_that(format!("the malformed payload {stream:?} is rejected"), "an error", got.is_err(), got);
     }
     // After an error, the unpacker resynchronizes at the next message.
     let mut unpacker = Unpacker::default();
-    assert!(unpacker.push(b"\0\0\0").is_err());
-    assert_eq!(unpack(&mut unpacker, &packets(&[message(&[b"well"])])), [message(&[b"well"])]);
+    let got = unpacker.push(b"\0\0\0");
+    expect_that("a frame of length 0 is rejected", "an error", got.is_err(), got);
+    expect_messages(
+        "the message after a malformed payload is unpacked",
+        &[message(&[b"well"])],
+        &unpack(&mut unpacker, &packets(&[message(&[b"well"])])),
+    );
 }
 
 proptest! {
@@ -152,6 +197,7 @@ proptest! {
     fn part_b_any_messages_come_back(sizes in vec(vec(0_usize..4_000, 1..4), 0..20)) {
         let part = |size: &usize| Data::from(vec![*size as u8; *size]);
         let messages: Vec<Parts> = sizes.iter().map(|parts| parts.iter().map(part).collect()).collect();
-        prop_assert_eq!(unpack(&mut Unpacker::default(), &packets(&messages)), messages);
+        let got = unpack(&mut Unpacker::default(), &packets(&messages));
+        expect_messages("the unpacked messages equal the packed ones", &messages, &got);
     }
 }

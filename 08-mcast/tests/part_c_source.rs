@@ -42,12 +42,15 @@ fn multicast(sent: &[Sent<Packet>], names: &[&str]) -> Vec<Packet> {
         let packets = sent.iter().filter(|sent| sent.to == node).map(|sent| sent.message.clone());
         packets.filter(|packet| names.contains(&simnet::Message::name(packet))).collect()
     };
-    assert_eq!(
-        to(FIRST),
-        to(SECOND),
-        "the source multicasts every packet, so both receivers must get the same ones"
+    let first = to(FIRST);
+    let second = to(SECOND);
+    expect_that(
+        "the source multicasts every packet",
+        "the same packets for both receivers",
+        first == second,
+        format_args!("{first:?} for one, and {second:?} for the other"),
     );
-    to(FIRST)
+    first
 }
 
 fn sqn(packet: &Packet) -> u32 {
@@ -72,8 +75,10 @@ fn part_c_begins_with_three_spms() {
     };
     let (_, sent) = Solo::start(NodeId(0), make);
     let spms = multicast(&sent, &["SPM"]);
-    assert_eq!(spms.len(), 3);
-    assert!(spms.iter().all(|spm| matches!(spm, Packet::Spm { trail: Sqn(0), lead: Sqn(u32::MAX), .. })));
+    expect("a source begins with 3 SPMs", 3, spms.len());
+    let are_empty =
+        spms.iter().all(|spm| matches!(spm, Packet::Spm { trail: Sqn(0), lead: Sqn(u32::MAX), .. }));
+    expect_that("the first SPMs announce an empty window", "trail 0 and lead 4294967295", are_empty, spms);
 }
 
 #[test]
@@ -82,10 +87,10 @@ fn part_c_data_are_numbered_and_go_to_the_whole_group() {
     for number in 0..3 {
         let sent = publish(&mut source, "news");
         let data = multicast(&sent, &["ODATA"]);
-        assert_eq!(
+        expect(
+            "a short message is sent in one ODATA, with the next sequence number",
+            vec![number],
             data.iter().map(sqn).collect::<Vec<_>>(),
-            [number],
-            "the sequence numbers of the ODATA for one message"
         );
     }
 
@@ -134,9 +139,11 @@ fn part_c_spms_go_out_while_data_flow() {
     // (SPMs).
     let rule = "an SPM follows each of the first 8 packets";
     expect_that(rule, "8 runs of 1 ODATA between SPMs", data.starts_with(&[1; 8]), &data);
-    assert!(
+    expect_that(
+        "an SPM is sent every second while data flows",
+        "more than 9 runs of ODATA between SPMs",
         data.len() > 9,
-        "expected an SPM every second while data flows; the runs of ODATA between SPMs were {data:?}"
+        &data,
     );
 
     // The bucket lets a packet pass every 50 ms, so the 20th packet after an SPM leaves exactly 1 s after it.
@@ -167,8 +174,8 @@ fn part_c_nak_is_confirmed_to_the_group_and_then_repaired_for_it() {
     let [Packet::Odata { tsdu, .. }] = &original[..] else {
         panic!("expected one ODATA packet, got {original:?}")
     };
-    assert_eq!(sqns, &[Sqn(0)], "the NCF lists the requested packet");
-    assert_eq!(again, tsdu, "the RDATA has the payload of the original packet");
+    expect("the NCF lists the requested packet", &[Sqn(0)][..], sqns.as_slice());
+    expect("the RDATA has the payload of the original packet", tsdu, again);
 
     for _ in 0..3 {
         drop(publish(&mut source, "more"));
@@ -197,15 +204,15 @@ fn part_c_one_repair_serves_all_that_ask_at_about_the_same_time() {
     publish(&mut source, "news");
     source.receive(FIRST, nak(&[0]));
     let second = source.receive(SECOND, nak(&[0]));
-    assert_eq!(
-        multicast(&second, &["NCF"]).len(),
+    expect(
+        "every NAK is confirmed (the number of NCFs for the second NAK)",
         1,
-        "the number of NCFs for the second NAK; every NAK is confirmed"
+        multicast(&second, &["NCF"]).len(),
     );
-    assert_eq!(
+    expect(
+        "the packet was just retransmitted, so a second NAK causes no RDATA",
+        vec![],
         multicast(&second, &["RDATA"]),
-        [],
-        "the packet was just retransmitted, so a second NAK causes no RDATA"
     );
 
     // Let 60 ms pass twice, by sending packets that must wait for tokens.
@@ -228,15 +235,15 @@ fn part_c_packet_that_is_asked_for_later_is_repaired_again() {
     source.receive(FIRST, nak(&[0]));
     // Advance by 100 ms, to the first heartbeat. After that long, the source must retransmit the packet again
     // on request, because the first retransmission may have been lost.
-    assert_eq!(
-        source.fire_next_timer().map(|(timer, _)| timer),
+    expect(
+        "the next timer after a repair is the heartbeat",
         Some(Timer::Heartbeat),
-        "the next timer after a repair"
+        source.fire_next_timer().map(|(timer, _)| timer),
     );
-    assert_eq!(
-        multicast(&source.receive(FIRST, nak(&[0])), &["RDATA"]).len(),
+    expect(
+        "a NAK 100 ms after the first repair causes another (the number of RDATA packets)",
         1,
-        "the number of RDATA packets for a NAK 100 ms after the first repair"
+        multicast(&source.receive(FIRST, nak(&[0])), &["RDATA"]).len(),
     );
 }
 
@@ -250,7 +257,7 @@ fn part_c_packets_that_left_the_window_are_not_repaired() {
     let [Packet::Ncf { sqns, .. }, Packet::Rdata { sqn: Sqn(3), trail: Sqn(2), .. }] = &multicast[..] else {
         panic!("expected an NCF, and RDATA only for packet 3 with trail 2; got {multicast:?}")
     };
-    assert_eq!(sqns, &[Sqn(3)], "the NCF lists only packets that are still in the window");
+    expect("the NCF lists only packets that are still in the window", &[Sqn(3)][..], sqns.as_slice());
     let sent = source.receive(FIRST, nak(&[1, 4]));
     let rule = "a NAK only for evicted or unsent packets gets neither an NCF nor RDATA";
     expect(rule, vec![], self::multicast(&sent, &["NCF", "RDATA"]));
@@ -261,16 +268,16 @@ fn part_c_naks_for_other_sources_are_ignored() {
     let mut source = source(10);
     publish(&mut source, "news");
     let other = Tsi { port: 2, ..TSI };
-    assert_eq!(
+    expect(
+        "a NAK for another session is ignored",
+        vec![],
         source.receive(FIRST, Packet::Nak { tsi: other, sqns: vec![Sqn(0)], source: PATH }),
-        [],
-        "a NAK for another session is ignored"
     );
     let elsewhere = Ipv4Addr::new(10, 0, 0, 9);
-    assert_eq!(
+    expect(
+        "a NAK for another address is ignored",
+        vec![],
         source.receive(FIRST, Packet::Nak { tsi: TSI, sqns: vec![Sqn(0)], source: elsewhere }),
-        [],
-        "a NAK for another address is ignored"
     );
 }
 
@@ -283,14 +290,22 @@ fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost()
     for _ in 0..18 {
         drop(source.fire_next_timer());
     }
-    assert_eq!(next(&source), Some(16_000), "the heartbeat interval after 18 heartbeats, in ms");
+    expect(
+        "heartbeats slow down while the source is idle (the interval after 18 of them, in ms)",
+        Some(16_000),
+        next(&source),
+    );
     publish(&mut source, "more news");
-    assert_eq!(next(&source), Some(100), "the heartbeat interval after new data, in ms");
+    expect("new data resets the heartbeat interval (in ms)", Some(100), next(&source));
     for _ in 0..18 {
         drop(source.fire_next_timer());
     }
     let repairs = source.receive(FIRST, nak(&[0]));
-    assert_eq!(multicast(&repairs, &["RDATA"]).len(), 1, "the number of RDATA packets in {repairs:?}");
+    expect(
+        "a NAK for one packet causes one repair (the number of RDATA packets)",
+        1,
+        multicast(&repairs, &["RDATA"]).len(),
+    );
     let mut waits = Vec::new();
     for _ in 0..18 {
         waits.extend(source.timers().map(|(_, wait)| wait.as_millis()));
@@ -301,5 +316,5 @@ fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost()
         );
     }
     let expected: Vec<u128> = [100; 16].into_iter().chain([1_300, 7_000]).collect();
-    assert_eq!(waits, expected, "the heartbeat intervals after a repair, in ms");
+    expect("a repair restarts the sequence of heartbeat intervals (in ms)", expected, waits);
 }

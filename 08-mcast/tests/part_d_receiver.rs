@@ -52,6 +52,13 @@ fn delivered(receiver: &mut Solo<Node>) -> Vec<String> {
         .collect()
 }
 
+/// Checks what `receiver` has [`delivered`] since the last call.
+#[track_caller]
+fn expect_delivered(rule: &str, expected: &[&str], receiver: &mut Solo<Node>) {
+    let got = delivered(receiver);
+    expect(rule, expected.to_vec(), got.iter().map(String::as_str).collect());
+}
+
 /// Fires the repair timer, and returns the sequence numbers in the NAK that it causes, if any.
 fn fire_repair_timer(receiver: &mut Solo<Node>) -> Vec<u32> {
     let (timer, sent) = receiver.fire_next_timer().expect("a timer should be set while a packet is missing");
@@ -279,15 +286,15 @@ fn part_d_packets_that_overtake_wait_for_those_before_them() {
     let mut receiver = receiver_from(u32::MAX);
     receiver.receive(SOURCE, odata(1));
     receiver.receive(SOURCE, odata(0));
-    assert_eq!(delivered(&mut receiver), [""; 0], "nothing is delivered while the first packet is missing");
+    expect_delivered("nothing is delivered while the first packet is missing", &[], &mut receiver);
     receiver.receive(SOURCE, odata(u32::MAX));
-    assert_eq!(
-        delivered(&mut receiver),
-        [u32::MAX.to_string(), "0".to_string(), "1".to_string()],
-        "messages are delivered in sequence order, across the wraparound"
+    expect_delivered(
+        "messages are delivered in sequence order, across the wraparound",
+        &["4294967295", "0", "1"],
+        &mut receiver,
     );
     receiver.receive(SOURCE, odata(0));
-    assert_eq!(delivered(&mut receiver), [""; 0], "a duplicate is not delivered again");
+    expect_delivered("a duplicate is not delivered again", &[], &mut receiver);
 }
 
 #[test]
@@ -297,9 +304,9 @@ fn part_d_gap_is_asked_for_after_a_random_wait() {
         let (mut receiver, _) = Solo::start_with(seed, NodeId(0), make);
         receiver.receive(SOURCE, spm(0, 0, u32::MAX));
         let sent = receiver.receive(SOURCE, odata(3));
-        assert_eq!(sent, [], "a gap causes no NAK before the back-off has passed");
+        expect("a gap causes no NAK before the back-off has passed", vec![], sent);
         let wait = receiver.timers().find(|(timer, _)| **timer == Timer::Repair).map(|(_, wait)| wait);
-        assert_eq!(fire_repair_timer(&mut receiver), [0, 1, 2], "one NAK lists the whole gap");
+        expect("one NAK lists the whole gap", vec![0, 1, 2], fire_repair_timer(&mut receiver));
         wait.expect("the repair timer should be set after a gap")
     });
     let waits: std::collections::BTreeSet<_> = waits.collect();
@@ -337,18 +344,19 @@ fn part_d_confirmation_of_another_nak_keeps_the_own_back() {
     let mut receiver = receiver_from(0);
     let mut sent = receiver.receive(SOURCE, odata(1));
     sent.extend(receiver.receive(SOURCE, Packet::Ncf { tsi: TSI, sqns: vec![Sqn(0)], source: PATH }));
-    assert_eq!(sent, [], "a receiver sends nothing for a gap and an NCF");
+    expect("a receiver sends nothing for a gap and an NCF", vec![], sent);
     let wait = receiver.timers().find(|(timer, _)| **timer == Timer::Repair).map(|(_, wait)| wait);
-    assert_eq!(
-        wait,
+    expect(
+        "after an NCF, the repair timer is set to `Patience::repair`",
         Some(Patience::default().repair),
-        "after an NCF, the repair timer is set to `Patience::repair`"
+        wait,
     );
     receiver.receive(SOURCE, odata(0));
-    assert_eq!(delivered(&mut receiver), ["0", "1"], "the messages delivered once the gap is filled");
-    assert!(
-        receiver.timers().all(|(timer, _)| *timer != Timer::Repair),
-        "the repair timer is canceled when no packet is missing"
+    expect_delivered("both messages are delivered once the gap is filled", &["0", "1"], &mut receiver);
+    expect(
+        "the repair timer is canceled when no packet is missing (the time until `Timer::Repair`)",
+        None,
+        wait_for(&receiver, &Timer::Repair),
     );
 
     let ncf = |tsi| Packet::Ncf { tsi, sqns: vec![Sqn(2), Sqn(3)], source: PATH };
@@ -398,20 +406,20 @@ fn part_d_confirmation_of_another_nak_keeps_the_own_back() {
 fn part_d_asks_again_when_no_confirmation_and_when_no_repair_comes() {
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, odata(1));
-    assert_eq!(fire_repair_timer(&mut receiver), [0], "the first NAK");
-    assert_eq!(
+    expect("the first NAK lists the missing packet", vec![0], fire_repair_timer(&mut receiver));
+    expect(
+        "when the NCF times out, a new back-off starts without a NAK",
+        vec![],
         fire_repair_timer(&mut receiver),
-        [0; 0],
-        "when the NCF times out, a new back-off starts without a NAK"
     );
-    assert_eq!(fire_repair_timer(&mut receiver), [0], "the NAK after the second back-off");
+    expect("the NAK is repeated after the second back-off", vec![0], fire_repair_timer(&mut receiver));
     receiver.receive(SOURCE, Packet::Ncf { tsi: TSI, sqns: vec![Sqn(0)], source: PATH });
-    assert_eq!(
+    expect(
+        "when the repair times out, a new back-off starts without a NAK",
+        vec![],
         fire_repair_timer(&mut receiver),
-        [0; 0],
-        "when the repair times out, a new back-off starts without a NAK"
     );
-    assert_eq!(fire_repair_timer(&mut receiver), [0], "the NAK after the third back-off");
+    expect("the NAK is repeated after the third back-off", vec![0], fire_repair_timer(&mut receiver));
 
     let mut window = window();
     window.reach(Sqn(0), at(0), ms(10));
@@ -461,10 +469,10 @@ fn part_d_packet_is_given_up_after_its_last_try() {
         if wait_for(&receiver, &Timer::Repair).is_none() {
             break;
         }
-        assert_eq!(
-            delivered(&mut receiver),
-            [""; 0],
-            "nothing is delivered or reported while NAKs for packet 0 remain"
+        expect_delivered(
+            "nothing is delivered or reported while NAKs for packet 0 remain",
+            &[],
+            &mut receiver,
         );
         if fire_repair_timer(&mut receiver) == [0] {
             tries += 1;
@@ -472,11 +480,11 @@ fn part_d_packet_is_given_up_after_its_last_try() {
         }
         assert!(tries <= 50, "rule broken: {GIVES_UP}\n  expected: at most 50 NAKs\n  got: {tries}");
     }
-    assert_eq!(tries, 50, "the number of NAKs before the packet is abandoned");
-    assert_eq!(
-        delivered(&mut receiver),
-        ["lost 1", "1"],
-        "the loss is reported at once, followed by the buffered message"
+    expect("a packet is abandoned only after its last try (the number of NAKs)", 50, tries);
+    expect_delivered(
+        "the loss is reported at once, followed by the buffered message",
+        &["lost 1", "1"],
+        &mut receiver,
     );
 
     let mut window = ReceiveWindow::new(Sqn(0), Patience { tries: 2, ..Patience::default() });
@@ -589,17 +597,33 @@ fn part_d_source_expires_when_it_is_silent() {
     for _ in 0..20 {
         drop(fire_repair_timer(&mut receiver));
     }
-    assert!(expires(&receiver) < Some(299), "the expiry timer keeps running without SPMs");
+    let seconds = expires(&receiver);
+    expect_that(
+        "the expiry timer keeps running without SPMs",
+        "less than 299 seconds left",
+        seconds < Some(299),
+        seconds,
+    );
     receiver.receive(SOURCE, spm(0, 0, 1));
-    assert!(expires(&receiver) < Some(299), "a duplicate SPM does not restart the expiry timer");
+    let seconds = expires(&receiver);
+    expect_that(
+        "a duplicate SPM does not restart the expiry timer",
+        "less than 299 seconds left",
+        seconds < Some(299),
+        seconds,
+    );
     receiver.receive(SOURCE, spm(1, 0, 1));
-    assert_eq!(expires(&receiver), Some(300), "an SPM restarts the expiry timer, in seconds");
+    expect("an SPM restarts the expiry timer, in seconds", Some(300), expires(&receiver));
     receiver.receive(SOURCE, odata(0));
     receiver.take_outputs();
     for _ in 0..10 {
         drop(receiver.fire_next_timer());
     }
-    assert_eq!(receiver.take_outputs(), [Output::Ended { tsi: TSI }], "the outputs when the session expires");
+    expect(
+        "a session that expires is reported as ended",
+        vec![Output::Ended { tsi: TSI }],
+        receiver.take_outputs(),
+    );
 }
 
 #[test]
@@ -607,9 +631,9 @@ fn part_d_spm_reveals_the_loss_of_the_last_packet() {
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, odata(0));
     receiver.receive(SOURCE, spm(1, 0, 1));
-    assert_eq!(fire_repair_timer(&mut receiver), [1], "an SPM with lead 1 reveals that packet 1 is missing");
+    expect("an SPM with lead 1 reveals that packet 1 is missing", vec![1], fire_repair_timer(&mut receiver));
     receiver.receive(SOURCE, spm(1, 0, 9));
-    assert_eq!(fire_repair_timer(&mut receiver), [0; 0], "an SPM whose number is not newer is ignored");
+    expect("an SPM whose number is not newer is ignored", vec![], fire_repair_timer(&mut receiver));
 
     // The first SPM of a session can have any number, and these numbers wrap around too.
     let make = || Node::Receiver(Receiver::new(vec![SOURCE], Patience::default()));
@@ -627,25 +651,27 @@ fn part_d_late_receiver_asks_for_nothing_of_the_past() {
     let (mut receiver, _) = Solo::start(NodeId(0), make);
     receiver.receive(SOURCE, odata(70));
     receiver.receive(SOURCE, spm(3, 20, 70));
-    assert_eq!(delivered(&mut receiver), ["70"], "a session starts at its first data packet");
-    assert!(
-        receiver.timers().all(|(timer, _)| *timer != Timer::Repair),
-        "a late joiner requests no older packets"
+    expect_delivered("a session starts at its first data packet", &["70"], &mut receiver);
+    expect(
+        "a late joiner requests no older packets (the time until `Timer::Repair`)",
+        None,
+        wait_for(&receiver, &Timer::Repair),
     );
     // A receiver that first learns of the source from a source path message (SPM) must not request earlier
     // packets either.
     let (mut receiver, _) = Solo::start(NodeId(0), make);
     receiver.receive(SOURCE, spm(3, 20, 70));
-    assert!(
-        receiver.timers().all(|(timer, _)| *timer != Timer::Repair),
-        "a session that starts with an SPM has no missing packet"
+    expect(
+        "a session that starts with an SPM has no missing packet (the time until `Timer::Repair`)",
+        None,
+        wait_for(&receiver, &Timer::Repair),
     );
     receiver.receive(SOURCE, odata(71));
-    assert_eq!(delivered(&mut receiver), ["71"], "a session that starts with an SPM delivers from lead + 1");
+    expect_delivered("a session that starts with an SPM delivers from lead + 1", &["71"], &mut receiver);
     let (mut receiver, _) = Solo::start(NodeId(0), make);
     let Packet::Odata { tsi, sqn, trail, tsdu } = odata(70) else { unreachable!() };
     receiver.receive(SOURCE, Packet::Rdata { tsi, sqn, trail, tsdu });
-    assert_eq!(delivered(&mut receiver), ["70"], "RDATA starts a session as ODATA does");
+    expect_delivered("RDATA starts a session as ODATA does", &["70"], &mut receiver);
 }
 
 #[test]
@@ -655,24 +681,24 @@ fn part_d_loss_beyond_repair_is_told_before_the_next_message() {
     receiver.receive(SOURCE, odata(4));
     // The source announces that its oldest available packet is 3, so packets 1 and 2 are unrecoverable.
     receiver.receive(SOURCE, spm(1, 3, 4));
-    assert_eq!(
-        delivered(&mut receiver),
-        ["0", "lost 2"],
-        "packets before the trailing edge are reported as one loss"
+    expect_delivered(
+        "packets before the trailing edge are reported as one loss",
+        &["0", "lost 2"],
+        &mut receiver,
     );
     receiver.receive(SOURCE, odata(3));
-    assert_eq!(delivered(&mut receiver), ["3", "4"], "delivery resumes after a loss");
+    expect_delivered("delivery resumes after a loss", &["3", "4"], &mut receiver);
     // Packet 6 arrives before it leaves the source's window.
     receiver.receive(SOURCE, odata(6));
     receiver.receive(SOURCE, spm(2, 7, 7));
-    assert_eq!(
-        delivered(&mut receiver),
-        ["lost 1", "6"],
-        "a buffered packet is delivered even if it is before the trailing edge"
+    expect_delivered(
+        "a buffered packet is delivered even if it is before the trailing edge",
+        &["lost 1", "6"],
+        &mut receiver,
     );
     let Packet::Odata { tsi, sqn, tsdu, .. } = odata(9) else { unreachable!() };
     receiver.receive(SOURCE, Packet::Odata { tsi, sqn, trail: sqn, tsdu });
-    assert_eq!(delivered(&mut receiver), ["lost 2", "9"], "a data packet's trailing edge reveals a loss too");
+    expect_delivered("a data packet's trailing edge reveals a loss too", &["lost 2", "9"], &mut receiver);
 
     let mut window = window();
     window.reach(Sqn(1), at(0), ms(1));
@@ -711,7 +737,7 @@ fn part_d_end_of_a_source_is_told_once_all_has_come() {
     receiver.receive(SOURCE, odata(1));
     let Packet::Spm { tsi, number, trail, lead, path, .. } = spm(1, 0, 1) else { unreachable!() };
     receiver.receive(SOURCE, Packet::Spm { tsi, number, trail, lead, path, fin: true });
-    assert_eq!(receiver.take_outputs(), [], "the end is not reported while packet 0 is missing");
+    expect("the end is not reported while packet 0 is missing", vec![], receiver.take_outputs());
     receiver.receive(SOURCE, odata(0));
     let outputs = receiver.take_outputs();
     assert!(
@@ -720,10 +746,10 @@ fn part_d_end_of_a_source_is_told_once_all_has_come() {
     );
     receiver.receive(SOURCE, odata(1));
     receiver.receive(SOURCE, Packet::Spm { tsi, number: Sqn(2), trail, lead, path, fin: true });
-    assert_eq!(receiver.take_outputs(), [], "late duplicates cause no output after the end");
+    expect("late duplicates cause no output after the end", vec![], receiver.take_outputs());
     let unknown = Tsi { port: 2, ..TSI };
     receiver.receive(SOURCE, Packet::Spm { tsi: unknown, number, trail, lead, path, fin: true });
-    assert_eq!(receiver.take_outputs(), [], "an SPM with `fin` from an unknown source starts no session");
+    expect("an SPM with `fin` from an unknown source starts no session", vec![], receiver.take_outputs());
 }
 
 #[test]
@@ -741,13 +767,19 @@ fn part_d_window_is_bounded_however_far_a_source_is_ahead() {
         let Node::Receiver(state) = receiver.process() else { unreachable!() };
         let next = state.sessions()[&TSI].window.next();
         let waiting = sqn.ahead_of(next);
-        assert!(
+        expect_that(
+            format!("the window stays bounded after a jump to packet {ahead}"),
+            "a span of at most 80 packets",
             waiting <= Patience::default().size as i32,
-            "after a jump to packet {ahead}, the window spans {waiting} packets; expected at most 80"
+            waiting,
         );
-        assert!(
-            delivered(&mut receiver).iter().any(|delivered| delivered.starts_with("lost ")),
-            "a jump to packet {ahead} must be reported as a loss"
+        let outputs = delivered(&mut receiver);
+        let has_loss = outputs.iter().any(|output| output.starts_with("lost "));
+        expect_that(
+            format!("a jump to packet {ahead} is reported as a loss"),
+            "an output `lost N`",
+            has_loss,
+            outputs,
         );
     }
 }

@@ -72,14 +72,18 @@ fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
 #[test]
 fn part_e_packets_have_the_bytes_of_libzmq() {
     for (packet, bytes) in golden() {
-        assert_eq!(encode(&packet, GROUP, PORT).as_deref(), Some(&bytes[..]), "the encoding of {packet:?}");
+        expect(
+            format!("{packet:?} is encoded as libzmq encodes it"),
+            Some(&bytes[..]),
+            encode(&packet, GROUP, PORT).as_deref(),
+        );
     }
 }
 
 #[test]
 fn part_e_datagrams_of_libzmq_are_read() {
     for (packet, bytes) in golden() {
-        assert_eq!(decode(&bytes, PORT), Ok(packet), "the result of decoding {bytes:02x?}");
+        expect(format!("libzmq's datagram {bytes:02x?} is decoded"), Ok(packet), decode(&bytes, PORT));
     }
     // Insert an option of the unknown type 0x11 into an SPM, an ODATA, a NAK list and an SPM with `fin`. Each
     // case names the golden datagram, the bytes that its options occupy, and the new options.
@@ -104,8 +108,12 @@ fn part_e_longest_list_of_naks_comes_back() {
     let sqns = (0..MAX_NAK_SQNS as u32).map(|number| Sqn(u32::MAX - 9).plus(number)).collect();
     let nak = Packet::Nak { tsi: TSI, sqns, source: PATH };
     let bytes = encode(&nak, GROUP, PORT).expect("it is a packet");
-    assert_eq!(bytes.len(), 16 + 20 + 4 + 4 + 4 * 62, "the size of a NAK with 63 sequence numbers");
-    assert_eq!(decode(&bytes, PORT), Ok(nak), "the NAK after a round trip");
+    expect(
+        "a NAK with 63 sequence numbers lists 62 of them in one option (its size in bytes)",
+        16 + 20 + 4 + 4 + 4 * 62,
+        bytes.len(),
+    );
+    expect("a NAK with the longest list survives a round trip", Ok(nak), decode(&bytes, PORT));
     let ncf = Packet::Ncf { tsi: TSI, sqns: vec![Sqn(1), Sqn(2)], source: PATH };
     let encoded = encode(&ncf, GROUP, PORT).expect("it is a packet");
     expect("byte 5 announces the list of an NCF as it does that of a NAK", 3, encoded[5]);
@@ -123,11 +131,7 @@ fn part_e_longest_list_of_naks_comes_back() {
 #[test]
 fn part_e_packets_for_other_ports_are_refused() {
     for (_, bytes) in golden() {
-        assert_eq!(
-            decode(&bytes, PORT + 1),
-            Err(WireError::Port(PORT)),
-            "a packet for another port is rejected"
-        );
+        expect("a packet for another port is rejected", Err(WireError::Port(PORT)), decode(&bytes, PORT + 1));
     }
 }
 
@@ -137,7 +141,13 @@ fn part_e_flipped_bit_is_noticed() {
         for bit in 0..bytes.len() * 8 {
             let mut damaged = bytes.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            assert!(decode(&damaged, PORT).is_err(), "a flip of bit {bit} went unnoticed in {packet:?}");
+            let got = decode(&damaged, PORT);
+            expect_that(
+                format!("a flip of bit {bit} in {packet:?} is detected"),
+                "an error",
+                got.is_err(),
+                got,
+            );
         }
     }
 }
@@ -152,10 +162,12 @@ fn part_e_checksum_carries_as_often_as_it_must() {
         let words = datagram.chunks(2).map(|word| u64::from(word[0]) << 8 | u64::from(word[1]));
         // With a correct checksum, the datagram's 16-bit words add up to 0 in one's complement arithmetic,
         // which is addition modulo 65,535.
-        assert_eq!(
-            words.sum::<u64>() % 65_535,
+        expect(
+            format!(
+                "the checksum makes a datagram's words add up to 0 modulo 65,535 (the payload begins with {first:#06x})"
+            ),
             0,
-            "wrong checksum for the payload that begins with {first:#06x}"
+            words.sum::<u64>() % 65_535,
         );
     }
 }
@@ -166,9 +178,12 @@ fn part_e_data_are_as_long_as_their_head_says() {
         if matches!(packet, Packet::Odata { .. }) {
             // Appending a zero byte does not change the checksum, so only the length field can reveal it.
             bytes.push(0);
-            assert!(
-                matches!(decode(&bytes, PORT), Err(WireError::Length(_))),
-                "expected WireError::Length for an extra byte after {packet:?}"
+            let got = decode(&bytes, PORT);
+            expect_that(
+                format!("an extra byte after {packet:?} is rejected"),
+                "WireError::Length",
+                matches!(got, Err(WireError::Length(_))),
+                got,
             );
         }
     }

@@ -4,6 +4,7 @@ mod group;
 
 use group::crash::expect_log_is_stored_before_view;
 use group::*;
+use simnet::rule::expect;
 use simnet::{DiskOutcome, NodeId, Solo};
 use vsr::View;
 use vsr::log::Log;
@@ -57,7 +58,7 @@ fn part_b_quorum_of_wishes_sends_the_log_to_the_new_primary() {
     // Now all 3 have joined. The DoViewChange may have been lost, so it must still be retransmitted.
     backup.receive(R2, start_view_change(1));
     let (timer, sent) = backup.fire_next_timer().expect("a replica in a view change has a timer set");
-    assert_eq!(timer, vsr::Timer::Resend, "the retransmission timer must fire first");
+    expect("the retransmission timer must fire first", vsr::Timer::Resend, timer);
     let report = do_view_change(1, view(0), log(7, 2), 0);
     expect_sent("DoViewChange is retransmitted until the view starts", &sent, &[(R2, report)]);
 

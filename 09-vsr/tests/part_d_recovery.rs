@@ -150,7 +150,12 @@ fn part_d_comes_back_with_the_log_of_the_latest_primary() {
 fn part_d_answers_to_an_earlier_recovery_do_not_count() {
     let (mut backup, first) = crashed(R3, 3);
     let second = restart(&mut backup);
-    assert_ne!(first, second, "rule broken: each recovery has a different nonce");
+    expect_that(
+        "each recovery has a different nonce",
+        &format!("any nonce but {first}"),
+        second != first,
+        second,
+    );
     backup.receive(R1, response(0, first, Some((log(7, 1), 1))));
     backup.receive(R2, response(0, first, None));
     expect_numbers("responses with the nonce of an earlier recovery are ignored", &backup, 0, 0);

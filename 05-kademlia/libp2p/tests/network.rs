@@ -8,12 +8,19 @@ use libp2p::kad::{self, QueryResult};
 use libp2p::multiaddr::Protocol;
 use libp2p::swarm::{NetworkBehaviour, SwarmEvent};
 use libp2p::{Multiaddr, PeerId, Swarm, SwarmBuilder, identify, noise, tcp, yamux};
+use std::fmt::{Debug, Display};
 use std::net::Ipv4Addr;
 use std::pin::pin;
 use std::time::Duration;
 
 /// The time after which libp2p gives up on a query.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Panics unless `got` equals `expected`. `rule` states what is being tested.
+#[track_caller]
+fn expect<T: Debug + PartialEq>(rule: impl Display, expected: T, got: T) {
+    assert!(got == expected, "rule broken: {rule}\n  expected: {expected:?}\n  got: {got:?}");
+}
 
 /// Starts `nodes` servers, which join through the first, and returns their addresses.
 async fn network(nodes: usize) -> Vec<Multiaddr> {
@@ -114,9 +121,9 @@ async fn practical_value_that_one_client_sets_is_found_by_another() {
 
     let mut reader = client(&servers[4]).await;
     let found = reader.get("color").await.expect("the lookup of a stored key must succeed");
-    assert_eq!(found.as_deref(), Some(&b"red"[..]), "the value of the stored key");
+    expect("a lookup returns the stored value", Some(&b"red"[..]), found.as_deref());
     let missing = reader.get("shape").await.expect("a key without a value is not an error");
-    assert_eq!(missing, None, "the value of a key that was never stored");
+    expect("a key that was never stored has no value", None, missing);
 
     // A node processes events only while it is awaited. This lookup asks 3 of the 5 servers, and has timed out when
     // it continues with the others.

@@ -7,9 +7,16 @@ use paxos_containers::Deployment;
 use paxos_containers::container::{Container, answer, kill, request};
 use paxos_containers::scenarios::ANSWER_LIMIT;
 use serde_json::json;
+use std::fmt::{Debug, Display};
 use std::time::Duration;
 use support::docker;
 use tokio::time::timeout;
+
+/// Panics unless `got` equals `expected`. `rule` states what is being tested.
+#[track_caller]
+fn expect<T: Debug + PartialEq>(rule: impl Display, expected: T, got: T) {
+    assert!(got == expected, "rule broken: {rule}\n  expected: {expected:?}\n  got: {got:?}");
+}
 
 /// Formats the properties of `container` with a Go template.
 fn inspect(container: &Container, template: &str) -> String {
@@ -29,17 +36,29 @@ async fn practical_container_matches_its_service() -> Result<()> {
         );
 
         let container = deployment.start(node).await?;
-        assert_eq!(inspect(&container, "{{.Name}}"), format!("/{}", service.container_name), "{node}'s name");
-        assert_eq!(inspect(&container, "{{.HostConfig.NetworkMode}}"), service.network, "{node}'s network");
+        expect(
+            format!("{node} has the container name of its service"),
+            format!("/{}", service.container_name),
+            inspect(&container, "{{.Name}}"),
+        );
+        expect(
+            format!("{node} is on the network of its service"),
+            service.network.clone(),
+            inspect(&container, "{{.HostConfig.NetworkMode}}"),
+        );
         let arguments = json!(service.arguments).to_string();
-        assert_eq!(inspect(&container, "{{json .Args}}"), arguments, "{node}'s arguments");
+        expect(
+            format!("{node} has the arguments of its service"),
+            arguments,
+            inspect(&container, "{{json .Args}}"),
+        );
 
         let mounts = inspect(&container, "{{range .Mounts}}{{.Type}} {{.Name}} at {{.Destination}} {{end}}");
         let expected = match &service.volume {
             Some(volume) => format!("volume {} at {}", volume.name, volume.path),
             None => String::new(),
         };
-        assert_eq!(mounts, expected, "{node}'s mounts");
+        expect(format!("{node} mounts only the volume of its service, if there is one"), expected, mounts);
     }
     Ok(())
 }
@@ -57,7 +76,7 @@ async fn practical_answer_is_the_chosen_value() -> Result<()> {
     let deployment = Deployment::new(None)?;
     let c1 = deployment.start("c1").await?;
     let value = answer_in_time(&c1, Duration::from_secs(1)).await?;
-    assert_eq!(value, None, "c1's answer while no other node runs");
+    expect("c1 has no answer while no other node runs", None, value);
 
     // The other nodes start while `answer` is already waiting.
     let (value, a1, a2, p1) = tokio::join!(
@@ -67,13 +86,17 @@ async fn practical_answer_is_the_chosen_value() -> Result<()> {
         deployment.start("p1")
     );
     let _running = [a1?, a2?, p1?];
-    assert_eq!(value?.as_deref(), Some("red"), "c1's answer once a proposer and a majority run");
+    expect("c1 has an answer once a proposer and a majority run", Some("red"), value?.as_deref());
     let value = answer_in_time(&c1, ANSWER_LIMIT).await?;
-    assert_eq!(value.as_deref(), Some("red"), "c1's answer when it is read again");
+    expect("c1's answer can be read again", Some("red"), value.as_deref());
 
     let c2 = deployment.start("c2").await?;
     let value = answer_in_time(&c2, ANSWER_LIMIT).await?;
-    assert_eq!(value.as_deref(), Some("red"), "the answer of c2, which requested blue after red was chosen");
+    expect(
+        "c2, which requests blue after red was chosen, gets the chosen value",
+        Some("red"),
+        value.as_deref(),
+    );
     Ok(())
 }
 
@@ -97,7 +120,7 @@ async fn practical_kill_allows_no_clean_shutdown() -> Result<()> {
     kill(&a1).await?;
 
     let state = inspect(&a1, "{{.State.Status}} with status {{.State.ExitCode}}");
-    assert_eq!(state, "exited with status 137", "a1's state after `kill`; SIGKILL gives the status 128 + 9");
+    expect("`kill` sends SIGKILL, which gives the status 128 + 9", "exited with status 137", state.as_str());
     // Unlike a kill, a stop succeeds on a container that is not running.
     assert!(kill(&a1).await.is_err(), "expected an error from `kill` for a container that is not running");
     Ok(())

@@ -88,7 +88,7 @@ pub fn member_with(voters: u32, pace: Pace) -> TestMember {
             member
         }))
     });
-    assert_eq!(sent, [], "a member must not send messages when it starts");
+    expect("a member must not send messages when it starts", vec![], sent);
     TestMember(member)
 }
 
@@ -103,7 +103,7 @@ pub fn pre_candidate(voters: u32) -> TestMember {
 pub fn time_out(member: &mut TestMember) -> Vec<Sent<RaftMessage>> {
     let (timer, sent) =
         member.fire_next_timer().expect("a follower or candidate must have its election timer set");
-    assert_eq!(timer, Timer::Election, "the next timer must be the election timer");
+    expect("the next timer must be the election timer", Timer::Election, timer);
     sent
 }
 

@@ -163,7 +163,12 @@ impl TestNode {
             panic!("the node must open a Raft session")
         };
         let done = ask(Ask::Do { serial: Serial { session, number: 1 }, command });
-        assert!(matches!(done, Some(Reply::Done(_))), "{done:?}");
+        expect_that(
+            "a sole voter applies a command",
+            "`Reply::Done`",
+            matches!(done, Some(Reply::Done(_))),
+            done,
+        );
     }
 
     /// Sends `text` to the receiver as an attempt of the second node's incarnation `life`, and returns the

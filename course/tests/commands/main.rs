@@ -11,6 +11,7 @@ mod explore;
 mod fairness;
 mod generated;
 mod grade;
+mod graded_tests;
 mod handout_dir;
 mod interview;
 mod kill_matrix;

@@ -66,6 +66,14 @@ impl Chapter {
         }
     }
 
+    /// Returns the path that a recorded run beside this chapter has, relative to the workspace root.
+    pub fn trace_file(&self) -> String {
+        match self.file.rsplit_once('/') {
+            Some((directory, _)) => format!("{directory}/{}", handout_dir::TRACE_FILE),
+            None => handout_dir::TRACE_FILE.to_owned(),
+        }
+    }
+
     /// Returns the anchor of a section on the page that holds the whole book. An empty `section` stands for
     /// the start of the chapter.
     pub fn anchor_in_whole_book(&self, section: &str) -> String {

@@ -40,8 +40,8 @@ const DATA: Syntax = Syntax {
 };
 const SHELL: Syntax = Syntax { comment: "#", strings: &[("\"", "\"")], keywords: "", has_literals: false };
 
-/// The prompts that start a command in a terminal session.
-const PROMPTS: [&str; 2] = ["$ ", "mininet> "];
+/// The prompt of Mininet's command line.
+const MININET_PROMPT: &str = "mininet> ";
 
 /// Replaces the text of each fenced code block with colored HTML.
 pub fn code_blocks(events: &mut [Event<'_>]) {
@@ -69,19 +69,42 @@ pub fn html(language: &str, code: &str) -> String {
         "rust" | "rs" => RUST.html(code),
         "python" | "py" => PYTHON.html(code),
         "toml" | "json" => DATA.html(code),
+        "" | "sh" | "bash" | "text" if code.lines().any(|line| prompt_of(line).is_some()) => session(code),
         // In the handouts, a block without a tag holds commands.
         "" | "sh" | "bash" => SHELL.html(code),
-        "console" | "mininet" => code.split_inclusive('\n').map(session_line).collect(),
+        "console" | "mininet" => session(code),
         _ => escape_html(code),
     }
 }
 
-/// Renders a line of a terminal session, so that commands stand out from their output.
-fn session_line(line: &str) -> String {
-    match PROMPTS.iter().find(|prompt| line.starts_with(**prompt)) {
-        Some(prompt) => format!("{}<b>{}</b>", span("comment", prompt), SHELL.html(&line[prompt.len()..])),
-        None => escape_html(line),
+/// Renders a terminal session. The commands are in `<b>` elements, which are all that `blocks.js` copies.
+fn session(code: &str) -> String {
+    let mut html = String::new();
+    let mut continues_command = false;
+    for line in code.split_inclusive('\n') {
+        let command = if continues_command {
+            line
+        } else if let Some(prompt) = prompt_of(line) {
+            html.push_str(&span("comment", prompt));
+            &line[prompt.len()..]
+        } else {
+            html.push_str(&escape_html(line));
+            continue;
+        };
+        html.push_str(&format!("<b>{}</b>", SHELL.html(command)));
+        continues_command = command.ends_with("\\\n");
     }
+    html
+}
+
+/// Returns the prompt with which `line` starts: `$ `, that of a named terminal such as `server$ `, or Mininet's.
+fn prompt_of(line: &str) -> Option<&str> {
+    if line.starts_with(MININET_PROMPT) {
+        return Some(MININET_PROMPT);
+    }
+    let after_name = line.trim_start_matches(|c: char| c.is_ascii_lowercase() || c.is_ascii_digit());
+    let command = after_name.strip_prefix("$ ")?;
+    line.strip_suffix(command)
 }
 
 fn span(class: &str, text: &str) -> String {
@@ -174,6 +197,16 @@ mod tests {
     #[test]
     fn a_quote_in_a_character_literal_starts_no_string() {
         assert!(marked("rust", "['\"', '\\''] if \"").contains("] {keyword:if} \""));
+    }
+
+    #[test]
+    fn a_command_may_have_a_named_prompt_and_several_lines() {
+        for language in ["", "text", "console"] {
+            assert_eq!(
+                marked(language, "c1$ a \\\n  b\nit costs 5$ each\n"),
+                "{comment:c1$ }<b>a \\\n</b><b>  b\n</b>it costs 5$ each\n"
+            );
+        }
     }
 
     #[test]

@@ -9,10 +9,12 @@
 
 pub mod audience;
 pub mod chapters;
+pub mod figure;
 pub mod finding;
 mod highlight;
 pub mod links;
 mod page;
+pub mod recorded_run;
 pub mod render;
 mod solved_parts;
 
@@ -24,10 +26,10 @@ use course_run::show;
 use course_run::workspace::{Workspace, files};
 use finding::Finding;
 use links::LinkResolver;
+use recorded_run::Introduction;
 use render::Layout;
-use simnet::page::Explained;
 use simnet::{LabeledTrace, text};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -91,12 +93,15 @@ fn remove_old_pages(out: &Path) -> Result<()> {
 /// Writes the chapters into `out`, with the images and the files that they refer to.
 fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Result<()> {
     let mut images = BTreeSet::new();
-    let mut sources = BTreeSet::new();
+    // Each linked file, with the first chapter that links to it.
+    let mut sources = BTreeMap::new();
     for (position, chapter) in chapters.iter().enumerate() {
         let rendered = render::chapter(chapter, resolver, Layout::Pages);
         files::write(&out.join(&chapter.page), page::chapter(chapters, position, &rendered.html))?;
         images.extend(rendered.images);
-        sources.extend(rendered.sources);
+        for file in rendered.sources {
+            sources.entry(file).or_insert(*chapter);
+        }
     }
     let whole_book =
         page::whole_book(chapters, |chapter| render::chapter(chapter, resolver, Layout::WholeBook).html);
@@ -107,14 +112,14 @@ fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Resu
             fs::read(resolver.root.join(&image)).with_context(|| format!("could not read {image}"))?;
         files::write(&out.join(resolver.path_in_book(&image)), bytes)?;
     }
-    for file in sources {
+    for (file, linking) in sources {
         let mut text = text::read(resolver.root.join(&file))?;
         if resolver.audience == Audience::Students {
             text = teach::without_solutions(&file, text)?;
         }
         let path = resolver.path_in_book(&file);
         let html = match LabeledTrace::read(&mut text.as_bytes()) {
-            Ok(trace) => simnet::page::render(&Explained::of_labeled(&trace)),
+            Ok(trace) => Introduction::in_book(chapters, linking, &file, &path).page(&trace, None),
             Err(_) => page::source(&file, &path, &text),
         };
         files::write(&out.join(format!("{path}.html")), html)?;

@@ -6,6 +6,7 @@ use simnet::page::escape_html;
 
 const STYLE: &str = include_str!("book.css");
 const SCRIPT: &str = include_str!("book.js");
+const BLOCKS_SCRIPT: &str = include_str!("blocks.js");
 /// The name of the page that holds the whole book.
 pub const WHOLE_BOOK: &str = "print.html";
 /// The markup before the address of the style sheet, by which [`is_generated`] recognizes a page.
@@ -18,8 +19,13 @@ fn document(title: &str, root: &str, class: &str, body: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>{title}</title>\n\
          <meta name=\"viewport\" content=\"width=device-width\">\n{STYLE_LINK}{root}book.css\">\n</head>\n\
-         <body class=\"{class}\">\n{body}</body>\n</html>\n"
+         <body class=\"{class}\">\n{body}<script src=\"{root}blocks.js\"></script>\n</body>\n</html>\n"
     )
+}
+
+/// Returns the relative URL of the book's directory, as seen from the page at `path_in_book`.
+pub fn path_to_root(path_in_book: &str) -> String {
+    "../".repeat(path_in_book.matches('/').count())
 }
 
 /// Returns whether `html` is a page of a book.
@@ -48,12 +54,15 @@ pub fn chapter(chapters: &[&Chapter], position: usize, content: &str) -> String 
     let contents = contents(&listed, |chapter| sidebar_entry(chapter, chapter.file == current.file));
     let breadcrumb = breadcrumb(chapters, current, |readme| readme.page.clone());
     let body = format!(
-        "<input type=\"checkbox\" id=\"menu\" hidden>\n<label for=\"menu\">Contents</label>\n\
+        "<a class=\"skip\" href=\"#chapter.text\">Skip to the text</a>\n\
+         <input type=\"checkbox\" id=\"menu\">\n<label for=\"menu\">Contents</label>\n\
          <nav aria-label=\"Contents\">\n\
          <input type=\"search\" placeholder=\"Search  /\" aria-label=\"Search the book\" hidden>\n\
-         <ol class=\"found\" hidden></ol>\n{contents}\
-         <a class=\"print\" href=\"{WHOLE_BOOK}\">The whole book, for printing</a>\n</nav>\n\
-         <main>\n<article>\n{breadcrumb}{content}</article>\n<footer>{footer}</footer>\n</main>\n\
+         <p role=\"status\"></p>\n<ol class=\"found\" hidden></ol>\n{contents}\
+         <a class=\"print\" href=\"{WHOLE_BOOK}\">The whole book, for printing</a>\n\
+         <label class=\"shortcut\" hidden><input type=\"checkbox\" checked> The / key starts a search</label>\n</nav>\n\
+         <main id=\"chapter.text\" tabindex=\"-1\">\n<article>\n{breadcrumb}{content}</article>\n\
+         <footer>{footer}</footer>\n</main>\n\
          <script src=\"book.js\"></script>\n"
     );
     document(&title, "", "chapter", &body)
@@ -104,7 +113,7 @@ pub fn whole_book(chapters: &[&Chapter], render: impl Fn(&Chapter) -> String) ->
 
 /// Returns a page that displays a linked source file.
 pub fn source(file: &str, path_in_book: &str, text: &str) -> String {
-    let root = "../".repeat(path_in_book.matches('/').count());
+    let root = path_to_root(path_in_book);
     let extension = file.rsplit('.').next().unwrap_or(file);
     let code = highlight::html(extension, text);
     let body = format!("<h1>{}</h1>\n<pre><code>{code}</code></pre>\n", escape_html(file));
@@ -155,7 +164,7 @@ fn without_hours(title: &str) -> &str {
 }
 
 /// Returns the name and contents of each asset that all pages share.
-pub fn files(chapters: &[&Chapter]) -> [(&'static str, String); 3] {
+pub fn files(chapters: &[&Chapter]) -> [(&'static str, String); 4] {
     // Each index entry is [URL, chapter, section, text]. The index is a script and not a JSON file, because
     // browsers do not let a `file://` page fetch data.
     let sections = chapters.iter().flat_map(|chapter| {
@@ -173,6 +182,7 @@ pub fn files(chapters: &[&Chapter]) -> [(&'static str, String); 3] {
     [
         ("book.css", STYLE.to_owned()),
         ("book.js", SCRIPT.to_owned()),
+        ("blocks.js", BLOCKS_SCRIPT.to_owned()),
         ("search.js", format!("const SECTIONS = {index};\n")),
     ]
 }

@@ -1,8 +1,9 @@
 //! Converts Markdown to HTML, rewriting links for the book.
 
 use super::chapters::{Chapter, Section};
-use super::highlight;
 use super::links::{LinkResolver, Target};
+use super::recorded_run::GUIDE_ANCHOR;
+use super::{figure, highlight};
 use crate::book::finding::Finding;
 use pulldown_cmark::{CowStr, Event, Options, Parser, Tag, TagEnd, html};
 use simnet::page::escape_html;
@@ -166,6 +167,13 @@ impl<'a> Writer<'a> {
                     escape_html(&id)
                 )));
             }
+            Event::End(TagEnd::Heading(_)) => {
+                to.push(event);
+                let chapter = self.chapter;
+                if let Some(page) = self.page_of_run(chapter, &chapter.sections[self.headings - 1].id) {
+                    to.push(raw(format!("<p><a href=\"{}\">Open the run</a></p>\n", escape_html(&page))));
+                }
+            }
             Event::Start(Tag::Link { link_type, dest_url, title, id }) => {
                 match self.address(&dest_url, &range) {
                     Some(address) => {
@@ -195,6 +203,10 @@ impl<'a> Writer<'a> {
             Event::Start(Tag::Table(_)) => to.extend([raw("<div class=\"wide\">"), event]),
             Event::End(TagEnd::Table) => to.extend([Event::End(TagEnd::Table), raw("</div>")]),
             Event::Html(markup) | Event::InlineHtml(markup) => {
+                if let Some(sentence) = figure::description(&markup) {
+                    to.push(Event::Html(figure::description_html(sentence).into()));
+                    return;
+                }
                 // Links in raw HTML cannot be checked or rewritten.
                 if [" src=", " href="].iter().any(|attribute| markup.contains(attribute)) {
                     let expected = "a Markdown link or image, because the book cannot rewrite raw HTML";
@@ -220,20 +232,39 @@ impl<'a> Writer<'a> {
     fn address(&mut self, link: &str, range: &Range<usize>) -> Option<String> {
         match self.resolver.find(self.chapter, link) {
             Target::External => Some(link.to_owned()),
-            Target::Chapter(to, section) => Some(self.chapter_address(to, &section)),
+            Target::Chapter(to, section) => match self.page_of_run(to, &section) {
+                Some(page) => Some(page),
+                None => Some(self.chapter_address(to, &section)),
+            },
             // A directory or a binary file cannot be displayed.
             Target::File(file) if text::read(self.resolver.root.join(&file)).is_err() => None,
-            Target::File(file) => {
-                let page = format!("{}.html", self.resolver.path_in_book(&file));
-                self.rendered.sources.insert(file);
-                Some(page)
-            }
+            Target::File(file) => Some(self.page_of_file(file)),
             Target::Withheld => None,
             Target::Broken(expected) => {
                 self.broken(link, expected, range);
                 None
             }
         }
+    }
+
+    /// Records `file`, so that it gets a page, and returns the URL of that page.
+    fn page_of_file(&mut self, file: String) -> String {
+        let page = format!("{}.html", self.resolver.path_in_book(&file));
+        self.rendered.sources.insert(file);
+        page
+    }
+
+    /// Returns the URL of the run's page, if `section` of `chapter` is the guide to a recorded run. That page repeats
+    /// the guide, so links to the section lead there.
+    fn page_of_run(&mut self, chapter: &Chapter, section: &str) -> Option<String> {
+        if self.layout != Layout::Pages || section != GUIDE_ANCHOR {
+            return None;
+        }
+        let file = chapter.trace_file();
+        if !self.resolver.root.join(&file).is_file() {
+            return None;
+        }
+        Some(self.page_of_file(file))
     }
 
     fn chapter_address(&self, to: &Chapter, section: &str) -> String {

@@ -3,6 +3,7 @@
 //!
 //! A lab stores its hints in `hints.toml`, keyed by the tasks, tests and invariants that they apply to.
 
+use crate::book::figure;
 use anyhow::{Context, Result};
 use course_run::lab::{self, Lab, Part};
 use course_run::workspace::files;
@@ -155,7 +156,9 @@ impl Section {
             if is_heading && heading_level(line) <= heading_level(heading) {
                 break;
             }
-            body.push(line.to_owned());
+            if figure::description(line).is_none() {
+                body.push(line.to_owned());
+            }
         }
 
         let title = heading.trim_start_matches('#').trim().to_owned();
@@ -241,6 +244,12 @@ steps = ["4", "5", "6"]
     fn files_to_edit_are_not_among_the_bullet_points() {
         let text =
             "# Part A\n\n**Edit:**\n\n- [a](a)\n\n**Read:**\n\n- [b](b)\n\n## Common mistakes\n\n- One.\n";
+        assert_eq!(Section::read(text, "Part A", "f".into()).unwrap().bullet_points(), ["One."]);
+    }
+
+    #[test]
+    fn a_bullet_point_omits_the_description_of_a_figure() {
+        let text = "# Part A\n\n- One.\n  <!-- figure: Two nodes. -->\n";
         assert_eq!(Section::read(text, "Part A", "f".into()).unwrap().bullet_points(), ["One."]);
     }
 

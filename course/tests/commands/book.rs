@@ -238,3 +238,48 @@ fn print_page_has_all_chapters_with_links_between_them_and_open_answers() {
         ],
     );
 }
+
+#[test]
+fn a_description_precedes_its_figure_in_the_book_and_the_slides() {
+    let course = course();
+    let figure = "<!-- figure: The `a` sends <x> with src=1. -->\n```text\na ─> b\n```\n";
+    let in_list: String = figure.lines().map(|line| format!("  {line}\n")).collect();
+    let handout = format!("# Lab\n\nText.\n\n## Part A\n\nLook:\n{figure}\n- An item:\n{in_list}");
+    course.write("01-counter/README.md", &handout);
+
+    course.course(&["book"]).expect(0, &[]);
+    course.course(&["slides", "01"]).expect(0, &[]);
+
+    let described = "<p class=\"figure-description\">Figure: The a sends &lt;x&gt; with src=1.</p><pre";
+    for page in ["target/book/01-counter.html", "target/slides/01-counter.html"] {
+        let html = course.read(page).replace('\n', "");
+        assert_eq!(html.matches(described).count(), 2, "{html}");
+    }
+    assert!(!course.read("target/book/search.js").contains("sends"));
+}
+
+#[test]
+fn a_recorded_run_and_its_guide_link_to_each_other() {
+    let course = course();
+    let guide = "\n[Step through it](#step-through-a-run)\n\n## Step through a run\n\nWatch `sum`.\n";
+    course.write("01-counter/README.md", &format!("{HANDOUT}{guide}"));
+    let header = r#"{"simnet_trace":1,"lab":"01-counter","seed":1,"world":"sim","nodes":["a"],"run":""}"#;
+    let start = r#"{"at":0,"seq":0,"kind":"start","node":"a"}"#;
+    let violation = r#"{"at":0,"seq":0,"kind":"violation","node":"a","why":"no step is lost"}"#;
+
+    for (event, verdict) in [(start, ">No invariant was violated</p>"), (violation, ">no step is lost</h1>")]
+    {
+        course.write("01-counter/run.jsonl", &format!("{header}\n{event}\n"));
+
+        course.course(&["book"]).expect(0, &[]);
+        course.course(&["replay", "01"]).expect(0, &[]);
+
+        let links = ["run.jsonl.html\">Step through it</a>", "run.jsonl.html\">Open the run</a>"];
+        has(&course.read("target/book/01-counter.html"), &links);
+        let introduction = ["<h1>Lab 01: ", "<p>Watch <code>sum</code>.</p>", verdict];
+        has(&course.read("target/course/runs/01-counter-handout.html"), &introduction);
+        let in_book = course.read("target/book/01-counter/run.jsonl.html");
+        has(&in_book, &introduction);
+        has(&in_book, &["<a href=\"../01-counter.html#step-through-a-run\">"]);
+    }
+}

@@ -202,7 +202,7 @@ fn states(session: &Session<'_>) -> Vec<String> {
             }
             let text = format!("{name}={}", text::truncate(value, terminal::width() / 2));
             if session.has_changed(index, field) {
-                fields.push(paint(Style::new().yellow().bold(), format!("*{text}")));
+                fields.push(paint(Style::new().magenta().bold(), format!("*{text}")));
             } else {
                 fields.push(text);
             }

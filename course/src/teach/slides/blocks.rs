@@ -1,6 +1,7 @@
 //! Splits a handout into a sequence of top-level Markdown blocks.
 
 use crate::book::chapters::Section;
+use crate::book::figure;
 use pulldown_cmark::{CodeBlockKind, Event, Tag, TagEnd, html};
 
 /// The bold labels with which a paragraph starts a subsection, in place of a heading.
@@ -27,7 +28,12 @@ pub enum Block<'a> {
     /// A code block with commands to type, without their output.
     Command(String),
     /// Any other code block, which may hold a text diagram.
-    Code(String),
+    Code {
+        /// The lines of the block.
+        text: String,
+        /// The HTML that describes a figure to a screen reader, or an empty string.
+        description: String,
+    },
     /// An image, identified by its path relative to the workspace root.
     Picture(String),
     /// A collapsed `<details>` element.
@@ -45,7 +51,9 @@ pub fn read<'a>(events: Vec<Event<'a>>, sections: &[Section]) -> Vec<Block<'a>> 
     let mut events = events.into_iter().filter(|event| !is_link(event));
     let mut headings = sections.iter();
     let mut blocks = Vec::new();
+    let mut next_description = String::new();
     while let Some(event) = events.next() {
+        let description = std::mem::take(&mut next_description);
         match event {
             Event::Start(Tag::Heading { .. }) => {
                 inside(&mut events);
@@ -59,14 +67,17 @@ pub fn read<'a>(events: Vec<Event<'a>>, sections: &[Section]) -> Vec<Block<'a>> 
                 let text = plain_text(&inside(&mut events));
                 blocks.push(match kind {
                     CodeBlockKind::Fenced(language) if !COMMAND_LANGUAGES.contains(&&*language) => {
-                        Block::Code(text)
+                        Block::Code { text, description }
                     }
+                    _ if !description.is_empty() => Block::Code { text, description },
                     _ => Block::Command(text),
                 });
             }
             Event::Start(Tag::HtmlBlock) => {
                 let markup = html_of(inside(&mut events));
-                if let Some((_, rest)) = markup.split_once("<summary>") {
+                if markup.trim_start().starts_with(figure::DESCRIPTION_TAG) {
+                    next_description = markup;
+                } else if let Some((_, rest)) = markup.split_once("<summary>") {
                     let summary = rest.split("</summary>").next().unwrap_or_default().to_owned();
                     let folded = inside_details(&mut events);
                     blocks.push(Block::Folded { summary, inside: folded });

@@ -104,10 +104,11 @@ pub fn slides(
             Block::Text(text) if deck.section.is_empty() => deck.note(&format!("<p>{}</p>", html_of(text))),
             Block::Text(text) => deck.paragraph(text),
             Block::Command(text) => deck.command(&text, !matches!(next, None | Some(Block::Heading { .. }))),
-            Block::Code(text) => {
+            Block::Code { text, description } => {
                 for part in figures::split(&text) {
                     let height = FIGURE_LINE_HEIGHT * part.lines().count() + 3 * GAP;
-                    deck.push(Kind::Figure, figures::diagram(&part), height, 0, Bond::Introduced);
+                    let html = format!("{description}{}", figures::diagram(&part));
+                    deck.push(Kind::Figure, html, height, 0, Bond::Introduced);
                 }
             }
             Block::Picture(file) => {

@@ -15,13 +15,13 @@ mod slide;
 use crate::book::audience::Audience;
 use crate::book::chapters;
 use crate::book::links::LinkResolver;
+use crate::book::recorded_run::Introduction;
 use crate::book::render::{self, Layout};
 use crate::teach::{pictures, selections};
 use anyhow::{Context, Result};
 use course_run::lab::Lab;
+use course_run::show;
 use course_run::workspace::{Workspace, files};
-use course_run::{picture, show};
-use simnet::page::Explained;
 use simnet::page::escape_html;
 use simnet::text;
 use slide::Slide;
@@ -95,7 +95,7 @@ fn write_trace_viewer(
     let (trace, _) = pictures::recorded(workspace, lab)?;
     let name = format!("{}-run.html", lab.folder.name);
     let replay = format!("cargo course run {} --experiment {}", lab.short(), lab.file(experiment));
-    picture::write_page(&Explained::of_labeled(&trace).replayed_by(&replay), &out.join(&name))?;
+    files::write(&out.join(&name), Introduction::of_lab(lab).page(&trace, Some(&replay)))?;
     Ok(name)
 }
 

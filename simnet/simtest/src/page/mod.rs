@@ -100,10 +100,11 @@ fn data_url(svg: &str) -> String {
 fn statistics(run: &Run, faults: &[Scheduled]) -> String {
     let stats = run.stats.to_string();
     let lines: Vec<&str> = stats.lines().map(str::trim).collect();
-    let mut html = format!("<div><h2>Statistics</h2><pre>{}</pre>", escape_html(&lines.join("\n")));
+    let mut html =
+        format!("<div><h2>Statistics</h2><pre tabindex=\"0\">{}</pre>", escape_html(&lines.join("\n")));
     if !faults.is_empty() {
         let lines: Vec<String> = faults.iter().map(Scheduled::to_string).collect();
-        html += &format!("<h2>Faults</h2><pre>{}</pre>", escape_html(&lines.join("\n")));
+        html += &format!("<h2>Faults</h2><pre tabindex=\"0\">{}</pre>", escape_html(&lines.join("\n")));
     }
     html + "</div>"
 }

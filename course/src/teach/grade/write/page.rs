@@ -12,12 +12,18 @@ const PREAMBLE: &str = "<!doctype html>
 <meta charset=\"utf-8\">
 <meta name=\"viewport\" content=\"width=device-width\">
 <style>
-body { font: 16px/1.5 system-ui, sans-serif; max-width: 60rem; margin: 2rem auto; padding: 0 1rem; color: #222; background: #fff }
+:root { color-scheme: light dark; --paper: #fff; --raised: #f4f4f1; --ink: #222; --soft: #555; --good: #176b2c; --bad: #a3221b }
+@media screen and (prefers-color-scheme: dark) {
+  :root { --paper: #0f1318; --raised: #222932; --ink: #e4e9ef; --soft: #98a4b2; --good: #58cf85; --bad: #ff7a70 }
+}
+h1, h2, h3, p, li, body > table td:nth-child(2):not(.n) { overflow-wrap: anywhere }
+body { font: 16px/1.5 system-ui, sans-serif; max-width: 60rem; margin: 2rem auto; padding: 0 1rem; color: var(--ink); background: var(--paper) }
 table { border-collapse: collapse } td, th { padding: .2rem .8rem .2rem 0; text-align: left; vertical-align: top }
-td code { font-size: 13px; color: #555; overflow-wrap: anywhere }
-td.n { text-align: right } .ok { color: #176b2c } .no { color: #a3221b }
-pre { background: #f4f4f1; padding: .8rem; overflow-x: auto; font-size: 13px; line-height: 1.35 }
+td code { font-size: 13px; color: var(--soft); overflow-wrap: anywhere }
+td.n { text-align: right } .ok { color: var(--good) } .no { color: var(--bad) }
+pre { background: var(--raised); padding: .8rem; overflow-x: auto; font-size: 13px; line-height: 1.35 }
 .design { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(26rem, 100%), 1fr)); gap: 0 1.5rem; align-items: start }
+.design > div { min-width: 0 }
 .design pre, .comment { white-space: pre-wrap; overflow-wrap: anywhere }
 .rubric { font-size: 13px; overflow-x: auto } .rubric td { border-top: 1px solid #ddd }
 </style>
@@ -51,7 +57,7 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
 
     for broken in &score.broken {
         out.push_str(&format!(
-            "<h2>{} does not compile</h2>\n<p>{}. The compiler's first error:</p>\n<pre>{}</pre>\n",
+            "<h2>{} does not compile</h2>\n<p>{}. The compiler's first error:</p>\n<pre tabindex=\"0\">{}</pre>\n",
             escape_html(&broken.file),
             escape_html(&broken.describe_fallback()),
             escape_html(&broken.error)
@@ -71,7 +77,7 @@ fn tests_section(selection: &Selection, score: &SubmissionScore) -> String {
         ));
     }
 
-    out.push_str("<table>\n<tr><th>part<th>test<th>points<th>\n");
+    out.push_str("<table>\n<tr><th>part<th>test<th>points<th>result\n");
     for test in &score.tests {
         let (class, label) = match test.verdict {
             Verdict::Passed => ("ok", "ok"),
@@ -101,7 +107,7 @@ fn tests_section(selection: &Selection, score: &SubmissionScore) -> String {
 
     for test in score.tests.iter().filter(|test| has_details(test.verdict)) {
         out.push_str(&format!(
-            "<h3 id=\"{0}\">Failed: {1}</h3>\n<p><code>{0}</code></p>\n<pre>{2}</pre>\n",
+            "<h3 id=\"{0}\">Failed: {1}</h3>\n<p><code>{0}</code></p>\n<pre tabindex=\"0\">{2}</pre>\n",
             escape_html(&test.test),
             escape_html(&test.proves),
             escape_html(&test.text)
@@ -145,7 +151,9 @@ fn design_section(lab: &Lab, document: Option<&str>) -> String {
     let mut out =
         format!("<h2>Design</h2>\n<div class=\"design\">\n<div><h3>DESIGN.md</h3>\n{document}</div>\n");
     if let Some(rubric) = rubric {
-        out.push_str(&format!("<div><h3>Rubric</h3>\n<div class=\"rubric\">{rubric}</div></div>\n"));
+        out.push_str(&format!(
+            "<div><h3>Rubric</h3>\n<div class=\"rubric\" tabindex=\"0\">{rubric}</div></div>\n"
+        ));
     }
     out + "</div>\n"
 }

@@ -28,7 +28,7 @@ impl Style {
             Style::Bold => "\x1b[1m",
             Style::Output => "\x1b[1;32m",
             Style::Note => "\x1b[36m",
-            Style::Fault => "\x1b[33m",
+            Style::Fault => "\x1b[35m",
             Style::Bad => "\x1b[1;31m",
         }
     }

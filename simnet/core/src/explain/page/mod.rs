@@ -48,9 +48,11 @@ const TEMPLATE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 
 /// The scripts in dependency order. They are concatenated into one JavaScript module.
-const SCRIPTS: [&str; 20] = [
+const SCRIPTS: [&str; 22] = [
     include_str!("js/format.js"),
     include_str!("js/dom.js"),
+    include_str!("js/focus.js"),
+    include_str!("js/ids.js"),
     include_str!("js/run.js"),
     include_str!("js/difference.js"),
     include_str!("js/causes.js"),

@@ -51,6 +51,11 @@ fn selected(browser: &Browser) -> u64 {
         .unwrap_or_else(|| panic!("the URL fragment {hash} has no event index"))
 }
 
+/// Gives the diagram the focus, without which letters are no shortcuts.
+fn focus_diagram(browser: &Browser) {
+    browser.script("document.getElementById('scroller').focus()");
+}
+
 fn count(browser: &Browser, selector: &str) -> u64 {
     browser.value(&format!("document.querySelectorAll({selector:?}).length")).as_u64().expect("a number")
 }
@@ -410,11 +415,9 @@ fn the_shrunk_run_is_shown_first_and_can_be_switched_to_the_original() {
     let pressed =
         |id: &str| browser.text(&format!("document.getElementById('{id}').getAttribute('aria-pressed')"));
     assert_eq!((pressed("run-shortened").as_str(), pressed("run-original").as_str()), ("true", "false"));
-    assert!(
-        browser
-            .text("document.getElementById('run-shortened').textContent")
-            .contains(&format!("{}", shrunk.events.len()))
-    );
+    let events = browser.text("document.querySelector('.where').textContent.split(' of ')[1]");
+    let label = browser.text("document.getElementById('run-shortened').textContent");
+    assert_eq!(label, format!("Shrunk ({events})"));
     browser.screenshot("shortened");
     assert_eq!(count(&browser, ".head"), 4, "a node without events has no column");
     browser.click("#removed summary");
@@ -429,6 +432,7 @@ fn the_shrunk_run_is_shown_first_and_can_be_switched_to_the_original() {
     assert!(browser.text("location.hash").starts_with("#original-"));
     wait_until_selection_is_visible(&browser);
     assert_eq!(browser.value("document.getElementById('removed').hidden"), true);
+    focus_diagram(&browser);
     browser.press(&["o"]);
     assert_eq!(pressed("run-shortened"), "true");
     browser.assert_no_errors();
@@ -475,6 +479,7 @@ fn the_time_scale_and_the_zoom_can_be_changed() {
     let height =
         |browser: &Browser| browser.value("document.getElementById('canvas').offsetHeight").as_u64().unwrap();
     let normal = height(&browser);
+    focus_diagram(&browser);
     browser.press(&["+"]);
     assert!(height(&browser) > normal);
     browser.press(&["0"]);
@@ -551,6 +556,7 @@ fn both_themes_have_enough_contrast() {
     // The button and the `d` key toggle the theme, and the choice survives a reload.
     browser.click("#theme");
     assert_eq!(browser.text(background), backgrounds[0]);
+    focus_diagram(&browser);
     browser.press(&["d"]);
     assert_eq!(browser.text(background), backgrounds[1]);
     browser.press(&["d"]);

@@ -19,7 +19,7 @@ function logTable({ nodes, changed_entries }) {
     indices.map((index) => logCell(node.log, index, changed_entries[position].includes(index)))));
   const heading = h("tr", {}, h("th", {}, last === 0 ? "All logs are empty" : "Log index"), indices.map((index) => h("th", { scope: "col" }, index)));
   return [
-    h("div", { class: "log-scroller" }, h("table", {}, h("thead", {}, heading), h("tbody", {}, rows))),
+    h("div", { class: "log-scroller", tabindex: "0", role: "group", "aria-label": "Logs" }, h("table", {}, h("thead", {}, heading), h("tbody", {}, rows))),
     h("p", { class: "dim" }, `Filled entries are committed; ${clean(logs[0].legend)}.`),
   ];
 }

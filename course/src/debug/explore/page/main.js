@@ -18,7 +18,7 @@ byId("top").append(h("div", { id: "controls" },
     commandButton(send, "Flush", "flush", "Deliver messages until none is left")),
   form(() => send(commandField.value).then((ok) => ok && (commandField.value = "")), commandField, h("button", {}, "Execute")),
   form(() => send(`save ${nameField.value}`), nameField, h("button", { id: "save" }, "Save as test")),
-  h("p", { id: "remark", role: "status" })));
+  h("p", { id: "remark", tabindex: "0", role: "status" })));
 byId("stage").before(h("div", { id: "branches" }));
 const cluster = h("div", { id: "cluster" }, h("div", { id: "logs" }), h("div", { id: "network" }));
 const panels = { nodes: h("div", {}, cluster, h("div", { id: "nodes" })), event: h("div", { hidden: true }, ...byId("inspector").children) };
@@ -41,11 +41,30 @@ async function send(command) {
   const response = await fetch(location.pathname, { method: "POST", body: command })
     .then((reply) => reply.json())
     .catch(() => ({ error: "The explorer is not running. Start it again, and open the new address." }));
-  if (!response.error) show(response);
+  if (!response.error) keepingFocus(() => show(response), successorsOf(document.activeElement));
   byId("remark").textContent = response.error ?? response.state.remark ?? "";
   byId("remark").className = response.error ? "is-bad" : "dim";
   delete root.dataset.busy;
   return !response.error;
+}
+
+/**
+ * Returns a function that lists, best first, the controls that may take the focus once a step has removed `control`.
+ * After Deliver, that is the node's next Deliver, then another node's, and then any possible step.
+ */
+function successorsOf(control) {
+  const all = (selector) => [...document.querySelectorAll(selector)];
+  if (control.closest("#network")) return () => all("#network summary, #controls button");
+  const node = control.closest(".node")?.dataset.node;
+  if (node === undefined) return () => all("#controls button");
+
+  const card = `.node[data-node="${CSS.escape(node)}"]`;
+  const opposites = { Crash: "Restart", Restart: "Crash" };
+  const label = opposites[control.textContent] ?? control.textContent;
+  return () => {
+    const alike = [...all(`${card} button`), ...all(".node li button")].filter((button) => button.textContent === label);
+    return [...alike, ...all(".node li button:first-of-type"), ...all("#controls button")];
+  };
 }
 
 function show({ state, data }) {
@@ -74,6 +93,8 @@ function show({ state, data }) {
   disable("forward", !state.tree.some((node, index) => index > 0 && node.parent === state.current));
   for (const command of ["run 1", "run 10", "flush"]) disable(command, Boolean(state.violation));
   showTab("nodes");
+  // A button that gets the focus must not scroll behind the logs.
+  byId("inspector").style.scrollPaddingTop = `${cluster.offsetHeight}px`;
   // Logs change at their ends.
   const logScroller = cluster.querySelector(".log-scroller");
   logScroller?.scrollTo(logScroller.scrollWidth, 0);

@@ -28,7 +28,7 @@ function nodeCards(state, choices, run, send) {
       button("Drop", `drop ${number}`, "Drop the message"),
       button("Duplicate", `duplicate ${number}`, "Put a second copy in flight"));
   };
-  return state.nodes.map((node, index) => h("section", { class: `node ${node.is_up ? "" : "down"}`, "data-node": node.name },
+  return state.nodes.map((node, index) => h("section", { class: `node ${node.is_up ? "" : "down"}`, "data-node": node.name, "aria-label": node.name },
     h("header", {},
       h("h3", { title: node.waits_for && `waits for ${node.waits_for}` }, node.name),
       h("span", { class: "spring is-bad" }, node.is_up ? "" : node.can_restart ? "down" : "not running"),
@@ -38,8 +38,9 @@ function nodeCards(state, choices, run, send) {
         node.can_restart && button("Restart", `restart ${node.name}`, "Restart the node"),
       ]),
     node.disk && h("p", { class: "disk-contents" }, h("span", { class: "dim" }, "on disk: "), clean(node.disk)),
-    h("dl", {}, !node.is_up && node.fields.length > 0 && h("div", {}, h("dt", {}, "after a restart:")), node.fields.map(([name, value], field) =>
+    !node.is_up && node.fields.length > 0 && h("p", { class: "dim" }, "after a restart:"),
+    h("dl", {}, node.fields.map(([name, value], field) =>
       !(name === "log" && node.log) &&
-      h("div", state.changed[index][field] ? { class: "changed", title: "changed" } : {}, h("dt", {}, name), h("dd", {}, value)))),
+      h("div", state.changed[index][field] ? { class: "changed", title: "changed" } : {}, h("dt", {}, name), h("dd", {}, withNodeNames(value, run))))),
     h("ul", {}, choices.filter((choice) => choice.node === node.name).map(choiceRow))));
 }

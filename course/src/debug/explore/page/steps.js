@@ -1,5 +1,5 @@
 // Draws the possible steps below the last row of the diagram: messages in flight as open arrows, and timers as
-// clocks. Clicking one takes that step.
+// clocks. Clicking one takes that step. The nodes' cards offer the same steps to the keyboard and to screen readers.
 
 /** The height of the row of one possible step, in pixels. */
 const CHOICE_HEIGHT = 21;
@@ -50,7 +50,7 @@ function drawChoices(layout, choices, send) {
   const heading = s("g", { class: "pause-mark" },
     s("line", { x1: 0, x2: layout.width, y1: top + 4, y2: top + 4 }),
     s("text", { x: layout.right + 10, y: top + 20 }, "Click a step. Shift-click to drop."));
-  return [s("svg", { class: "picture", width: layout.width, height: layout.height, style: "top:0" }, heading, shapes)];
+  return [s("svg", { class: "picture", "aria-hidden": "true", width: layout.width, height: layout.height, style: "top:0" }, heading, shapes)];
 }
 
 /** Draws a message in flight, from the row of its send to the point (x, y) on the receiver's lifeline. */

@@ -38,10 +38,19 @@ function listenToButtons(page) {
     wheel.preventDefault();
     page.zoomBy(wheel.deltaY < 0 ? 1.1 : 1 / 1.1);
   }, { passive: false });
-  // Close an open menu on a click elsewhere, or on Escape.
-  const close = (except) => document.querySelectorAll(".menu[open]").forEach((menu) => menu !== except && (menu.open = false));
-  document.addEventListener("click", (click) => close(click.target.closest(".menu")));
-  document.addEventListener("keydown", (press) => press.key === "Escape" && close(null));
+  // An open menu covers other controls, so it closes when the user turns to them.
+  document.addEventListener("click", (click) => closeMenus(click.target.closest(".menu")));
+  document.addEventListener("keyup", (press) => press.key === "Tab" && closeMenus(press.target.closest(".menu")));
+  document.addEventListener("keydown", (press) => press.key === "Escape" && closeMenus(null));
+}
+
+/** Closes all menus but `except`. If one has the focus, its button gets it. */
+function closeMenus(except) {
+  for (const menu of document.querySelectorAll(".menu[open]")) {
+    if (menu === except) continue;
+    if (menu.contains(document.activeElement)) menu.querySelector("summary").focus();
+    menu.open = false;
+  }
 }
 
 /** Briefly labels the button "Copied" once the promise `done` resolves. */

@@ -17,6 +17,7 @@ function phrasesOf(step, run, shown) {
     const before = phrases.at(-1);
     if (event.kind === "send" && before?.broadcast && sameMessage(before.event, event)) {
       before.receivers.push(receiverOf(event));
+      before.laterSends.push(event);
       continue;
     }
     phrases.push(phraseOf(event, run));
@@ -38,7 +39,7 @@ function phraseOf(event, run) {
     case "state":
       return null;
     case "send":
-      return { event, verb: "sends", name: name || "message", details: body, brief: "", style: "send", broadcast: true, receivers: [receiverOf(event)] };
+      return { event, verb: "sends", name: name || "message", details: body, brief: "", style: "send", broadcast: true, receivers: [receiverOf(event)], laterSends: [] };
     case "deliver":
       return { event, verb: "receives", name: name || "message", details: `${body} from ${clean(event.peer ?? "?")}`.trim(), brief: body, style: "deliver" };
     case "drop":

@@ -1,7 +1,7 @@
 // Draws the space-time diagram. Only the visible rows, plus half a viewport above and below, are in the DOM,
 // so a run of 10,000 events renders as fast as one of 100.
 
-/** Rows lower than this many pixels have no description. */
+/** The height of a line of a description, in pixels. Lower rows have no description. */
 const MIN_TEXT_ROW_HEIGHT = 15;
 /** The approximate width of a label's character, in pixels. */
 const CHAR_WIDTH = 6;
@@ -43,7 +43,9 @@ class Drawing {
     const window = [scrollTop - clientHeight / 2, scrollTop + 1.5 * clientHeight];
     this.drawn = window;
     this.canvas.replaceChildren(...drawRange(this.layout, this.highlights, window), ...(this.overlay?.(this.layout) ?? []));
-    this.scroller.setAttribute("aria-activedescendant", this.highlights.selected ? `row-${this.layout.rowOf[this.highlights.selected.step]}` : "");
+    const selectedRow = this.canvas.querySelector(".line.selected");
+    if (selectedRow) this.scroller.setAttribute("aria-activedescendant", selectedRow.id);
+    else this.scroller.removeAttribute("aria-activedescendant");
   }
 
   scrolled() {
@@ -142,16 +144,17 @@ function lineOf(row, layout, highlights, hasDescription) {
   const dim = isDim(row.steps.flatMap((step) => step.events), highlights);
   const height = Math.max(3, layout.view.scale === "true" ? Math.min(layout.line, 20) : layout.line);
   const classes = ["line", selected && "selected", broken && "broken", found && "found", dim && "dim"];
-  const description = hasDescription && h("span", { class: "description", style: `left:${layout.right + 10}px` }, rowDescription(row, layout, highlights));
+  const textLines = Math.max(1, Math.floor(height / MIN_TEXT_ROW_HEIGHT));
+  const description = h("span", { class: "description", style: `left:${layout.right + 10}px;--lines:${textLines}` }, rowDescription(row, layout, highlights));
   // The tooltip shows the full text in case it is truncated.
-  if (description) description.title = description.textContent;
+  description.title = description.textContent;
   return h("div", {
     class: classes.filter(Boolean).join(" "), id: `row-${row.index}`, role: "option", "aria-selected": String(selected),
-    "aria-setsize": layout.list.length, "aria-posinset": row.index + 1,
+    "aria-setsize": layout.list.length, "aria-posinset": row.index + 1, "aria-label": !hasDescription && description.title,
     style: `top:${row.y - height / 2}px;height:${height}px;line-height:${height}px`,
   },
     hasDescription && (before?.at !== row.at || layout.view.scale === "true") && h("span", { class: "time", style: `width:${layout.gutter - 10}px` }, layout.run.clock.formatNumber(row.at)),
-    description);
+    hasDescription && description);
 }
 
 /** Returns whether all of these events are outside the search results or the causal past. */
@@ -191,7 +194,7 @@ function phraseElement(phrase, layout) {
   return h("span", { class: `phrase is-${phrase.style}`, "data-event": phrase.event.index },
     phrase.verb, phrase.verb && phrase.name ? " " : "",
     phrase.name && h("span", { class: `name ${colorOf(phrase.name, layout.run)}` }, phrase.name),
-    phrase.details ? ` ${phrase.details}` : "", receivers);
+    phrase.details ? ` ${withNodeNames(phrase.details, layout.run)}` : "", receivers);
 }
 
 /** Returns the CSS class that gives a message name its color. */

@@ -1,19 +1,19 @@
-// The side panel: the selected event, its message, each node's state before and after, and its step.
+// The side panel: the selected event, its step, each node's state before and after, and its message.
 
 /**
  * @param {Run} run
  * @param {object} event
- * @param {{go: (event: object) => void, position: number, count: number}} page `event` is at `position` among `count` shown events
+ * @param {Page} page
  */
 function inspect(run, event, page) {
   if (!event) return [h("p", { class: "hint" }, "This run has no events.")];
-  return [title(run, event, page), violationPart(run, event), messagePart(run, event, page), statePart(run, event), stepPart(run, event, page), clockPart(run, event)];
+  return [title(run, event, page), violationPart(run, event), stepPart(run, event, page), statePart(run, event), messagePart(run, event, page), clockPart(run, event)];
 }
 
 function title(run, event, page) {
   return h("header", {},
-    h("p", { class: "where" }, `${run.clock.show(event.at)} · event ${(page.position + 1).toLocaleString("en")} of ${page.count.toLocaleString("en")}`),
-    h("h2", { id: "event-title" }, h("bdi", {}, event.kind === "violation" ? `Invariant violated${event.node === undefined ? "" : ` at ${clean(event.node)}`}` : describeEvent(event, run))));
+    h("p", { class: "where" }, `${run.clock.show(event.at)} · event ${(page.positionOf.get(event) + 1).toLocaleString("en")} of ${page.layout.shown.length.toLocaleString("en")}`),
+    h("h2", { id: "event-title" }, h("bdi", {}, event.kind === "violation" ? `Invariant violated${event.node === undefined ? "" : ` at ${clean(event.node)}`}` : withNodeNames(describeEvent(event, run), run))));
 }
 
 function violationPart(run, event) {
@@ -43,17 +43,18 @@ function messagePart(run, event, page) {
 
 /** Shows a body as indented JSON. */
 function bodyElement(body) {
-  return h("pre", { class: "body", tabindex: "0", "aria-label": "body" }, JSON.stringify(body, null, 2));
+  return h("pre", { class: "body", tabindex: "0", role: "group", "aria-label": "body" }, JSON.stringify(body, null, 2));
 }
 
-/** Lists the events of the same step, in order. */
+/** Lists all that happens in the event's step. A broadcast takes one line. */
 function stepPart(run, event, page) {
-  const step = run.stepOf(event);
-  const events = step.events.filter((other) => !ROWLESS_KINDS.has(other.kind));
-  if (events.length < 2) return null;
-  return section("In this step", "step-part", h("ol", { class: "step" }, events.map((other) =>
-    h("li", { class: other === event ? "here" : "" },
-      h("button", { type: "button", class: "link", disabled: other === event, onclick: () => page.go(other) }, textOfPhrase(phraseOf(other, run)))))));
+  const phrases = phrasesOf(run.stepOf(event), run);
+  if (phrases.length < 2 && !(phrases[0]?.receivers?.length > 1)) return null;
+  return section("In this step", "step-part", h("ol", { class: "step" }, phrases.map((phrase) => {
+    const isHere = phrase.event === event || phrase.laterSends?.includes(event);
+    return h("li", { class: isHere ? "here" : "" },
+      h("button", { type: "button", class: "link", disabled: isHere, onclick: () => page.go(phrase.event) }, withNodeNames(textOfPhrase(phrase), run)));
+  })));
 }
 
 /** Shows the state of each node before and after the step, with changes highlighted. */
@@ -75,19 +76,26 @@ function statePart(run, event) {
 function nodeRows(run, nodeIndex, step) {
   const name = clean(run.nodes[nodeIndex]);
   const { before, after } = run.around(nodeIndex, step);
-    const row = (classes, ...cells) => h("tr", { class: classes }, ...cells);
+  const row = (classes, ...cells) => h("tr", { class: classes }, ...cells);
   if (isSame(before, after)) {
     return h("tbody", { class: "same", "data-node": name },
-      row("", h("th", { scope: "row" }, h("bdi", {}, name)), h("td", { colspan: 2 }, stateSummary(after))));
+      row("", h("th", { scope: "row" }, h("bdi", {}, name)), h("td", { colspan: 2 }, stateSummary(after, run))));
   }
-  const changes = after?.down ? [] : difference(before?.fields, after?.fields);
-  const cell = (path, value, changed, tag) => h("td", { class: changed ? tag : "" }, value === undefined ? h("span", { class: "dim" }, "–") :
-    [path !== "" && h("span", { class: "field" }, `${path}: `), changed ? h(tag, {}, value) : value]);
-  const marked = before?.down || after?.down ? [row("", h("th", { scope: "row" }, h("bdi", {}, name)), crashCell(before, "down; state before the crash:", (summary) => summary), crashCell(after, "down", () => "up again"))] : [];
-  const rows = changes.map(({ path, before, after, changed }, at) => row(changed ? "changed" : "",
-    h("th", { scope: "row" }, at === 0 && marked.length === 0 ? h("bdi", {}, name) : "", changed && h("span", { class: "dot", title: "changed" }, " ●")),
-    cell(path, before, changed, "del"), cell(path, after, changed, "ins")));
-  return h("tbody", { class: "differs", "data-node": name }, marked, rows);
+  const fields = after?.down ? [] : difference(before?.fields, after?.fields);
+  const marked = before?.down || after?.down ? [row("", h("th", { scope: "row" }, h("bdi", {}, name)), crashCell(before, "down; state before the crash:", (summary) => withNodeNames(summary, run)), crashCell(after, "down", () => "up again"))] : [];
+  // The changed fields come first, so that a small screen shows them without scrolling.
+  const changed = fields.filter((field) => field.changed).map(({ path, before, after }, at) => row("changed",
+    h("th", { scope: "row" }, h("bdi", { class: (at > 0 || marked.length > 0) && "unseen" }, name)),
+    changeCell(path, before, "del", run), changeCell(path, after, "ins", run)));
+  const unchanged = fields.filter((field) => !field.changed).map(({ path, after }) => (path === "" ? after : `${path}=${after}`));
+  const rest = unchanged.length > 0 && row("", h("td", {}), h("td", { colspan: 2 }, h("span", { class: "field" }, "unchanged: "), withNodeNames(unchanged.join(" "), run)));
+  return h("tbody", { class: "differs", "data-node": name }, marked, changed, rest);
+}
+
+/** Creates the table cell for the old value (`del`) or the new value (`ins`) of a field. */
+function changeCell(path, value, tag, run) {
+  if (value === undefined) return h("td", { class: tag }, h("span", { class: "dim" }, "–"));
+  return h("td", { class: tag }, path !== "" && h("span", { class: "field" }, `${path}: `), h(tag, {}, withNodeNames(value, run)));
 }
 
 function isSame(one, other) {
@@ -102,9 +110,9 @@ function crashCell(state, down, otherwise) {
 }
 
 /** Formats a state on one line. */
-function stateSummary(state) {
+function stateSummary(state, run) {
   if (!state) return h("span", { class: "dim" }, "not known yet");
-  return state.down ? h("span", { class: "is-bad" }, "down") : state.summary;
+  return state.down ? h("span", { class: "is-bad" }, "down") : withNodeNames(state.summary, run);
 }
 
 /** Shows the vector clock: the number of each node's events in this event's causal past. */

@@ -27,11 +27,21 @@ const KEYS = [
 
 const SHOWN_AS = { ArrowRight: "→", ArrowLeft: "←", ArrowDown: "↓", ArrowUp: "↑", PageDown: "Page ↓", PageUp: "Page ↑" };
 
+/**
+ * Returns whether a shortcut may take this key press. All keys act in the diagram. Elsewhere a letter must do nothing
+ * (WCAG 2.1.4), and only ← and → act, unless the focused element needs them to scroll or to edit.
+ */
+function isForDiagram(press) {
+  if (press.target === byId("scroller")) return true;
+  if (press.key !== "ArrowLeft" && press.key !== "ArrowRight") return false;
+  return press.target.matches("body, button, summary, #inspector") && !press.target.closest("dialog");
+}
+
 /** @param {Page} page */
 function listenToKeys(page) {
   document.addEventListener("keydown", (press) => {
     if (press.ctrlKey || press.metaKey || press.altKey) return;
-    if (press.target.closest("input, textarea, select, dialog[open]")) return;
+    if (!isForDiagram(press)) return;
     // Keys without a shortcut, such as Enter on a button, keep their default behavior.
     const found = KEYS.find(([keys]) => keys.includes(press.key));
     if (!found) return;

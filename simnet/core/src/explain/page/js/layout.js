@@ -1,8 +1,8 @@
 // Computes positions in the diagram: nodes from left to right, and time from top to bottom. In the "compact"
 // scale, rows are evenly spaced. In the "true" scale, their distance is proportional to time.
 
-/** The height of a row at zoom 1, in pixels. */
-const ROW_HEIGHT = 26;
+/** The height of a row at zoom 1, in pixels. It has room for two lines of text. */
+const ROW_HEIGHT = 32;
 /** The margin above the first row, in pixels. */
 const TOP_MARGIN = 14;
 /** The extra height of a long time gap in the compact scale, in pixels. */

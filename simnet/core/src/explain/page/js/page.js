@@ -21,7 +21,7 @@ class Page {
     this.filter.only = byId("only").checked;
     // Initially select the violation, if there is one.
     this.selected = run.violation ?? run.events[0];
-    describe(this);
+    keepingFocus(() => describe(this));
     fillFilter(this);
     this.relayout(true);
   }
@@ -35,7 +35,7 @@ class Page {
     this.shownSet = new Set(this.layout.shown);
     this.matches = this.layout.shown.filter((event) => this.filter.finds(event, this.run));
     this.found = new Set(this.matches);
-    byId("nothing").hidden = this.layout.shown.length > 0;
+    keepingFocus(() => (byId("nothing").hidden = this.layout.shown.length > 0));
     this.drawing.show(this.layout, this.highlights());
     if (this.selected) this.drawing.reveal(this.selected, toMiddle);
     this.overview.invalidate();
@@ -55,14 +55,19 @@ class Page {
     this.drawing.highlights = this.highlights();
     this.drawing.draw();
     this.overview.scheduleDraw();
+    keepingFocus(() => this.fillPanel());
+    showMatches(this);
+    saveSelection(this);
+  }
+
+  /** Shows the selected event in the side panel. */
+  fillPanel() {
     const shown = this.layout.shown;
-    byId("detail").replaceChildren(...inspect(this.run, this.selected, { go: (event) => this.go(event), position: this.positionOf.get(this.selected), count: shown.length }).filter(Boolean));
+    byId("detail").replaceChildren(...inspect(this.run, this.selected, this).filter(Boolean));
     byId("announcement").textContent = this.selected ? `${describeEvent(this.selected, this.run)}, at ${this.run.clock.show(this.selected.at)}` : "";
     byId("back").disabled = !this.selected || shown[0] === this.selected;
     byId("on").disabled = !this.selected || shown.at(-1) === this.selected;
     byId("other-end").disabled = !this.otherEndOf();
-    showMatches(this);
-    saveSelection(this);
   }
 
   /** Selects an event. */

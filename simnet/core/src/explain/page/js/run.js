@@ -38,6 +38,7 @@ class Run {
     this.statuses = statusesOf(this);
     this.faults = faultsOf(this);
     this.states = statesOf(this);
+    this.idOwners = ownersOfIds(this);
     this.violation = this.events.find((event) => event.kind === "violation");
     this.names = namesOf(this);
     this.idle = idleOf(this);

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import subprocess
 from asyncio.subprocess import DEVNULL, PIPE, Process
 from pathlib import Path
@@ -39,6 +40,7 @@ class Host:
                 path,
                 *map(str, arguments),
                 cwd=self.data,
+                env={**os.environ, "TMPDIR": str(self.data)},
                 stdin=PIPE,
                 stdout=PIPE if is_client else DEVNULL,
                 stderr=stderr,

@@ -21,19 +21,26 @@ const VALUE_BYTES: usize = 100_000;
 /// The size of a member's unused reserve.
 const RESERVE_BYTES: u64 = 1 << 20;
 
+/// Returns true inside the mount namespace. Outside of it, runs the test `path` again in a new one, where it must pass,
+/// and returns false.
+pub fn enter_mount_namespace(path: &str) -> bool {
+    if std::env::var_os(IN_NAMESPACE).is_some() {
+        return true;
+    }
+    let mut again = simnet::test_kit::unshare();
+    again.args(["--mount"]).arg(std::env::current_exe().expect("the test has a path"));
+    let output = again.args(["--exact", path, "--ignored"]).env(IN_NAMESPACE, "1").output();
+    let output = output.expect("`unshare` is installed");
+    let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    assert!(text.contains("ok. 1 passed"), "{text}");
+    false
+}
+
 /// Runs the test `name` again in a new mount namespace, where it calls `test` with a running cluster of the
 /// subcommand `command`.
 fn with_small_disks(name: &str, command: &'static str, test: fn(&mut Cluster)) {
-    if std::env::var_os(IN_NAMESPACE).is_none() {
-        let mut again = simnet::test_kit::unshare();
-        again.args(["--mount"]).arg(std::env::current_exe().expect("the test has a path"));
-        let output = again
-            .args(["--exact", &format!("full_disk::{name}"), "--ignored"])
-            .env(IN_NAMESPACE, "1")
-            .output();
-        let output = output.expect("`unshare` is installed");
-        let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-        return assert!(text.contains("ok. 1 passed"), "{text}");
+    if !enter_mount_namespace(&format!("full_disk::{name}")) {
+        return;
     }
     let mut cluster = Cluster::new(command);
     let run = |program: &str, arguments: &[&str], cluster: &Cluster| {

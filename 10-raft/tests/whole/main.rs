@@ -11,6 +11,8 @@ mod ensemble;
 mod ensemble_overload;
 mod groups;
 mod guarantees;
+mod json;
+mod library;
 mod measures;
 mod overload;
 mod program;
@@ -18,6 +20,7 @@ mod sessions;
 mod slow_link;
 mod stale_disk;
 mod stale_round;
+mod state_machine_check;
 mod storms;
 
 // These tests run real processes on their own loopback addresses, which only Linux provides by default.

@@ -3,6 +3,7 @@
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod applications;
 mod joining;
 mod limits;
 mod older_versions;

@@ -2,7 +2,7 @@
 //! with Apache ZooKeeper. With `--sharded`, it compares [lab 14's store](sharded) with etcd instead.
 //!
 //! ```text
-//! cargo bench -p peers --bench replicated              # both tables; about 5 minutes after the build
+//! cargo bench -p peers --bench replicated              # all tables; about 5 minutes after the build
 //! cargo bench -p peers --bench replicated -- --check   # also fail if a claim does not hold
 //! cargo bench -p peers --bench replicated -- --test    # a smoke test with one small round
 //! cargo bench -p peers --bench replicated -- --limit   # only one put's latency and its lower bound
@@ -13,7 +13,7 @@
 //! All members run as separate processes on this machine, sync their logs before they reply, and store their
 //! data on the same disk. The systems are measured alternately, and clients are spread evenly over the
 //! members. Each system is driven through its native protocol: gRPC for etcd, and length-prefixed frames for
-//! lab 10.
+//! lab 10. The store is also measured [as a library](library), whose callers need no network hop.
 
 #![allow(missing_docs, reason = "a benchmark")]
 #![allow(
@@ -24,6 +24,7 @@
 )]
 
 mod etcd;
+mod library;
 mod limit;
 #[path = "../coordination/load.rs"]
 #[allow(dead_code, reason = "only writes are compared")]
@@ -37,6 +38,7 @@ mod stats;
 mod store;
 
 use comfy_table::{CellAlignment, Table, TableStyle};
+use library::{Library, Place};
 use load::{Measurement, Operation, ratio};
 use members::Members;
 use std::path::Path;
@@ -70,6 +72,12 @@ const ENSEMBLE_SPEEDUP: f64 = 1.2;
 type Row = (String, Vec<Vec<Measurement>>);
 
 fn main() -> ExitCode {
+    if let [_, first, name, members, data] = &Vec::from_iter(std::env::args())[..]
+        && first == library::MEMBER_ARGUMENT
+    {
+        library::run_member(name, members, data);
+        return ExitCode::SUCCESS;
+    }
     let has = |flag: &str| std::env::args().any(|other| other == flag);
     let work = if has("--test") { TINY } else { FULL };
     let folder = tempfile::tempdir().expect("a folder");
@@ -84,8 +92,8 @@ fn main() -> ExitCode {
     if has("--check") && !held { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
-/// Compares lab 10's key-value store with etcd. Returns whether ours has at least [`STORE_SPEEDUP`] times the
-/// throughput and no higher p99 latency.
+/// Compares lab 10's library with its key-value store, and that with etcd. Returns whether the store has at least
+/// [`STORE_SPEEDUP`] times etcd's throughput and no higher p99 latency.
 fn store(folder: &Path, work: Work) -> bool {
     let ours = Members::raft(&folder.join("raft"));
     limit::report(folder, &ours, BYTES);
@@ -93,10 +101,23 @@ fn store(folder: &Path, work: Work) -> bool {
         println!("etcd is not installed (sudo apt-get install etcd-server): no comparison");
         return false;
     };
-    let measure =
-        [&|_| ours.load(CLIENTS, work.writes, BYTES), &|_| etcd::load(&theirs.ports, CLIENTS, work.writes)]
-            as [&dyn Fn(usize) -> Measurement; 2];
-    let measurements = in_turn(work.rounds, &measure);
+    let library = Library::start(&folder.join("library"));
+    let measure: [&dyn Fn(usize) -> Measurement; 4] = [
+        &|_| ours.load(CLIENTS, work.writes, BYTES),
+        &|_| etcd::load(&theirs.ports, CLIENTS, work.writes),
+        &|_| library.load(Place::Leader, work.writes),
+        &|_| library.load(Place::Follower, work.writes),
+    ];
+    let mut measurements = in_turn(work.rounds, &measure);
+
+    let mut library_rows = Vec::new();
+    for (place, of_library) in ["the leader", "a follower"].into_iter().zip(measurements.split_off(2)) {
+        library_rows
+            .push((format!("put, {CLIENTS} callers on {place}"), vec![of_library, measurements[0].clone()]));
+    }
+    report(["Replicated", "raft serve"], &library_rows);
+    println!("The callers of Replicated run inside a member, so they need no network hop to reach it.");
+
     let rows = [(format!("put, {CLIENTS} clients"), measurements)];
     judge([&ours, &theirs], &rows, STORE_SPEEDUP)
 }
@@ -140,12 +161,12 @@ fn ensemble(folder: &Path, work: Work) -> bool {
     judge([&ours, &theirs], &rows, ENSEMBLE_SPEEDUP)
 }
 
-/// Measures both systems in every round, alternating which goes first. Returns the results per system.
-fn in_turn(rounds: usize, systems: &[&dyn Fn(usize) -> Measurement; 2]) -> Vec<Vec<Measurement>> {
-    let mut measurements = vec![Vec::new(), Vec::new()];
+/// Measures all systems in every round, rotating which goes first. Returns the results per system.
+fn in_turn(rounds: usize, systems: &[&dyn Fn(usize) -> Measurement]) -> Vec<Vec<Measurement>> {
+    let mut measurements = vec![Vec::new(); systems.len()];
     for round in 0..rounds {
-        for turn in 0..2 {
-            let system = (turn + round) % 2;
+        for turn in 0..systems.len() {
+            let system = (turn + round) % systems.len();
             measurements[system].push(systems[system](round));
         }
     }

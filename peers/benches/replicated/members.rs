@@ -25,7 +25,7 @@ pub struct Members {
 }
 
 /// Reserves `count` ports and their successors, because a member of lab 10 uses two adjacent ports.
-fn free_ports(count: usize) -> Vec<u16> {
+pub fn free_ports(count: usize) -> Vec<u16> {
     let first = reserve_ports(2 * count as u16);
     (first..).step_by(2).take(count).collect()
 }
@@ -157,7 +157,7 @@ impl Members {
 }
 
 /// Formats the value of lab 10's `--members` flag.
-fn list(ports: &[u16]) -> String {
+pub fn list(ports: &[u16]) -> String {
     let member = |(index, port)| format!("m{}=127.0.0.1:{port}", index + 1);
     ports.iter().enumerate().map(member).collect::<Vec<_>>().join(",")
 }

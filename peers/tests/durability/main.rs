@@ -8,6 +8,8 @@
 #![allow(clippy::disallowed_methods, reason = "the test waits for external processes in real time")]
 #![allow(clippy::disallowed_types, reason = "the test waits for external processes in real time")]
 
+mod bank;
+
 use simnet::test_kit::{Program, TIMEOUT, cargo_build, wait_for};
 use std::fs;
 use std::iter;
@@ -25,6 +27,8 @@ const IN_NAMESPACE: &str = "DURABILITY_INSIDE";
 enum Service {
     Coordination,
     Raft,
+    /// Lab 10's `bank` example, which uses the lab as a library. Its members read commands from stdin.
+    Bank,
     Vsr,
     Kademlia,
     /// Lab 11's `work_queue` example: node 0 sends jobs and the other two process them. The nodes persist the
@@ -39,7 +43,7 @@ impl Service {
     fn package(self) -> &'static str {
         match self {
             Service::Coordination => "lab-coordination",
-            Service::Raft => "lab-raft",
+            Service::Raft | Service::Bank => "lab-raft",
             Service::Vsr => "lab-vsr",
             Service::Kademlia => "lab-kademlia",
             Service::Channels => "lab-channels",
@@ -64,6 +68,13 @@ impl Service {
                 let timeouts = ["--election", "300", "--heartbeat", "50"];
                 command.args(["serve", &format!("m{}", member + 1), "--members", RAFT]).args(timeouts)
             }
+            Service::Bank => {
+                command = Command::new(target().join("debug/examples/bank"));
+                command
+                    .arg(format!("m{}", member + 1))
+                    .arg(data.parent().expect("the data directory has a parent"));
+                return command;
+            }
             Service::Vsr => command.args(["server", "--members", VSR, "--id", &member.to_string()]),
             Service::Kademlia => command.args(["bootstrap", "--create"]),
             Service::Channels => {
@@ -82,6 +93,7 @@ impl Service {
         match self {
             Service::Coordination => Some(2181),
             Service::Raft => Some(7102 + 2 * member as u16),
+            Service::Bank => Some(7401 + member as u16),
             Service::Vsr => Some(7001 + member as u16),
             Service::Kademlia => None,
             Service::Channels => Some(7301 + member as u16),
@@ -101,7 +113,7 @@ impl Service {
                 command = Command::new("sh");
                 command.args(["-c", script]).arg(program)
             }
-            Service::Channels => unreachable!("its programs have no clients"),
+            Service::Bank | Service::Channels => unreachable!("its programs have no clients"),
         };
         command
     }
@@ -113,7 +125,7 @@ impl Service {
             Service::Raft => format!("!k{key} {value}"),
             Service::Vsr => format!("SET k{key} {value}"),
             Service::Kademlia => format!("set k{key} {value}"),
-            Service::Channels => unreachable!("its programs have no clients"),
+            Service::Bank | Service::Channels => unreachable!("its programs have no clients"),
         }
     }
 
@@ -123,7 +135,7 @@ impl Service {
             Service::Raft => answer.starts_with("{\"response\":"),
             Service::Vsr => answer == format!("{{\"result\": \"{}\"}}", value(key)),
             Service::Kademlia => answer.starts_with(&format!("k{key} is stored by ")),
-            Service::Channels => false,
+            Service::Bank | Service::Channels => false,
         }
     }
 
@@ -133,7 +145,7 @@ impl Service {
             Service::Raft => format!("k{key}"),
             Service::Vsr => format!("GET k{key}"),
             Service::Kademlia => format!("get k{key}"),
-            Service::Channels => unreachable!("its programs have no clients"),
+            Service::Bank | Service::Channels => unreachable!("its programs have no clients"),
         }
     }
 }
@@ -162,6 +174,9 @@ fn in_network_namespace(name: &str, packages: &[&str], test: impl FnOnce()) {
         return test();
     }
     for package in packages {
+        if *package == "lab-raft" {
+            cargo_build(&["-p", package, "--example", "bank"]);
+        }
         match *package {
             "lab-channels" => cargo_build(&["-p", package, "--example", "work_queue"]),
             _ => cargo_build(&["-p", package]),
@@ -212,9 +227,15 @@ impl Cluster {
     }
 
     fn data(&self, member: usize) -> PathBuf {
-        // Lab 11's `work_queue` example chooses this directory name itself, so the test uses it for every
-        // service.
-        self.dir.join(format!("work_queue-{member}"))
+        // The two examples choose these names themselves.
+        match self.service {
+            Service::Channels => self.dir.join(format!("work_queue-{member}")),
+            _ => self.dir.join(format!("m{}", member + 1)),
+        }
+    }
+
+    fn first(&self) -> &Program {
+        self.members[0].as_ref().expect("the first member is running")
     }
 
     /// Returns the modification time of the member's `journal.mark`. The member writes that file at every
@@ -244,6 +265,16 @@ impl Cluster {
 
     fn kill(&mut self, member: usize) {
         self.members[member] = None;
+    }
+
+    /// Kills all members at once, and starts them again.
+    fn restart_all(&mut self) {
+        for member in 0..self.members.len() {
+            self.kill(member);
+        }
+        for member in 0..self.members.len() {
+            assert_eq!(self.run(member), Ok(()));
+        }
     }
 
     /// Writes `count` values, and calls `interrupt` after `until` of them have been acknowledged.
@@ -289,6 +320,11 @@ impl Cluster {
         if self.written.is_empty() {
             return Vec::new();
         }
+        if self.service == Service::Bank {
+            let is_missing =
+                |key: &usize| bank::ask(self.first(), &format!("balance {}", value(*key))) != "balance 1";
+            return self.written.iter().copied().filter(is_missing).collect();
+        }
         let client = start_client(self.service, self.written.iter().map(|key| self.service.read(*key)));
         let is_present = |key: usize| {
             let answer = self.answer(&client).unwrap_or_default();
@@ -326,6 +362,13 @@ impl Cluster {
             assert!(self.is_intact(), "no jobs were processed");
             // The members store the name of the channel, but not the jobs.
             "jobs".to_string()
+        } else if self.service == Service::Bank {
+            for key in self.next..self.next + 4 {
+                assert_eq!(bank::ask(self.first(), &format!("deposit {} 1", value(key))), "balance 1");
+                self.written.push(key);
+                self.next += 1;
+            }
+            value(self.next - 1)
         } else {
             self.write(4, 4, |_| {});
             value(self.next - 1)
@@ -348,10 +391,15 @@ impl Cluster {
     }
 }
 
+/// Returns the number of kills.
+fn rounds() -> usize {
+    std::env::var("DURABILITY_ROUNDS").map_or(10, |rounds| rounds.parse().expect("a number"))
+}
+
 fn kill_repeatedly(service: Service) {
     let dir = tempfile::tempdir().expect("create a directory");
     let mut cluster = Cluster::start(service, dir.path());
-    let rounds = std::env::var("DURABILITY_ROUNDS").map_or(10, |rounds| rounds.parse().expect("a number"));
+    let rounds = rounds();
     for round in 0..rounds {
         let member = round % service.members();
         // Vary the delay so that the kill hits a different stage of an in-flight write in each round.
@@ -375,13 +423,7 @@ fn kill_repeatedly(service: Service) {
             );
         }
     }
-    // Finally, kill all members at once.
-    for member in 0..service.members() {
-        cluster.kill(member);
-    }
-    for member in 0..service.members() {
-        assert_eq!(cluster.run(member), Ok(()));
-    }
+    cluster.restart_all();
     assert!(cluster.is_intact(), "{service:?}: acknowledged writes were lost: {:?}", cluster.missing());
     let kept = match service {
         Service::Channels => "jobs reach every worker".to_string(),
@@ -561,18 +603,27 @@ fn read_files(dir: &Path) -> Vec<(std::ffi::OsString, Vec<u8>)> {
 #[test]
 #[ignore = "needs a network namespace; run: cargo test -p peers --test durability -- --include-ignored --nocapture"]
 fn damaged_journal_outcomes_match_the_readme_table() {
-    let services = [Service::Raft, Service::Vsr, Service::Channels, Service::Coordination, Service::Kademlia];
+    let services = [
+        Service::Raft,
+        Service::Bank,
+        Service::Vsr,
+        Service::Channels,
+        Service::Coordination,
+        Service::Kademlia,
+    ];
     let packages = services.map(Service::package);
     in_network_namespace("damaged_journal_outcomes_match_the_readme_table", &packages, || {
         let columns = services.map(|service| thread::spawn(move || column(service)));
         let columns = columns
             .map(|column| column.join().expect("the service's thread panicked; see its message above"));
-        let mut table =
-            String::from("| The journal | `raft`, `channels` | `vsr` | `coordination`, `kademlia` |\n");
+        let mut table = String::from(
+            "| The journal | `raft`, `Replicated`, `channels` | `vsr` | `coordination`, `kademlia` |\n",
+        );
         table.push_str("|---|---|---|---|\n");
         for (row, what) in DAMAGES.into_iter().enumerate() {
-            let [raft, vsr, channels, coordination, kademlia] =
+            let [raft, bank, vsr, channels, coordination, kademlia] =
                 columns.each_ref().map(|column| column[row].0);
+            assert_eq!(bank, raft, "the library and raft differ when the journal {what}");
             assert_eq!(channels, raft, "channels and raft differ when the journal {what}");
             assert_eq!(kademlia, coordination, "kademlia and coordination differ when the journal {what}");
             table.push_str(&format!("| {what} | {raft} | {vsr} | {coordination} |\n"));

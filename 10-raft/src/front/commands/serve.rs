@@ -52,7 +52,7 @@ impl Serve {
         let node = |member: Member<Store>, _| {
             Node::Member(Box::new(member.with_deletions(is_deletion).with_admission_control()))
         };
-        let service = Service {
+        let service = ServiceHooks {
             program: PROGRAM,
             notice: notice_of,
             disk_space: |is_full| Message::DiskSpace { is_full },
@@ -74,7 +74,7 @@ fn notice_of(output: &Output<Store>) -> Option<Notice> {
 }
 
 /// What a member needs to know about the process `P` of a replicated service.
-pub struct Service<P: Observe> {
+pub struct ServiceHooks<P: Observe> {
     /// The name that a data directory records, so that another service cannot use it.
     pub program: &'static str,
     /// Extracts a notice for the operator from an output.
@@ -113,7 +113,7 @@ impl MemberArgs {
         data: Option<PathBuf>,
         node: impl FnOnce(Member<S>, NodeId) -> P,
         open: impl FnOnce(TcpListener, NodeId) -> (Gateway<P::Message>, mpsc::Sender<P::Message>),
-        Service { program, notice, disk_space }: Service<P>,
+        ServiceHooks { program, notice, disk_space }: ServiceHooks<P>,
     ) -> anyhow::Result<ExitCode>
     where
         P::Message: Send,

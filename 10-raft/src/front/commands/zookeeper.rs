@@ -1,7 +1,7 @@
 //! `raft coordination`: replicates lab 06's service for ZooKeeper clients. Provided code.
 
 use super::cluster::Members;
-use super::serve::{MemberArgs, Service};
+use super::serve::{MemberArgs, ServiceHooks};
 use super::up::run_all;
 use coordination::front::gateway;
 use coordination::front::serve::Service;
@@ -56,7 +56,7 @@ impl Coordination {
         let open = |listener, clients| {
             gateway::open(listener, clients, self.service.max_connections, client_message)
         };
-        let service = Service {
+        let service = ServiceHooks {
             program: PROGRAM,
             notice: notice_of,
             disk_space: |is_full| Message::Log(raft::Message::DiskSpace { is_full }),

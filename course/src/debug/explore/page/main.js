@@ -54,7 +54,7 @@ async function send(command) {
  */
 function successorsOf(control) {
   const all = (selector) => [...document.querySelectorAll(selector)];
-  if (control.closest("#network")) return () => all("#network summary, #controls button");
+  if (control.closest("#network")) return () => [...all("#network summary"), ...all("#controls button")];
   const node = control.closest(".node")?.dataset.node;
   if (node === undefined) return () => all("#controls button");
 

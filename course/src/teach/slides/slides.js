@@ -25,7 +25,9 @@ const overflows = (element) => element.scrollHeight > element.clientHeight || el
 
 /** Gives a figure the largest font size at which it fits, and returns whether there is one. */
 function fitFigure(figure) {
-  for (let size = 24; size >= MIN_FIGURE_SIZE; size -= 0.5) {
+  // A wrapped figure stays small, so that only its longest lines wrap.
+  const largest = figure.classList.contains("wrapped") ? 18 : 24;
+  for (let size = largest; size >= MIN_FIGURE_SIZE; size -= 0.5) {
     figure.style.fontSize = `${size}px`;
     if (!overflows(figure)) return true;
   }
@@ -164,7 +166,7 @@ function toggleNotes() {
 function keepsDefault({ key, target }) {
   // A letter acts only while the slide itself has the focus (WCAG 2.1.4).
   if (/^[a-z]$/.test(key)) return target !== stage;
-  if (target.matches("a, button") && (key === "Enter" || key === " ")) return true;
+  if (key === "Enter" || key === " ") return target.matches("a, button");
   if (target.matches("#notes, pre, table, .run") && overflows(target)) return true;
   const scrollsWindow = ["ArrowDown", "ArrowUp"].includes(key) && document.body.classList.contains("flowing");
   return scrollsWindow && overflows(document.documentElement);

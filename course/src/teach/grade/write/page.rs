@@ -26,6 +26,10 @@ pre { background: var(--raised); padding: .8rem; overflow-x: auto; font-size: 13
 .design > div { min-width: 0 }
 .design pre, .comment { white-space: pre-wrap; overflow-wrap: anywhere }
 .rubric { font-size: 13px; overflow-x: auto } .rubric td { border-top: 1px solid #ddd }
+@media (max-width: 32rem) {
+  body > table tr { display: flex; flex-wrap: wrap; border-top: 1px solid var(--soft) }
+  body > table tr > :nth-child(2):not(.n) { order: 1; width: 100% }
+}
 </style>
 ";
 

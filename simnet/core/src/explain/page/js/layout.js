@@ -2,7 +2,7 @@
 // scale, rows are evenly spaced. In the "true" scale, their distance is proportional to time.
 
 /** The height of a row at zoom 1, in pixels. It has room for two lines of text. */
-const ROW_HEIGHT = 32;
+const ROW_HEIGHT = 34;
 /** The margin above the first row, in pixels. */
 const TOP_MARGIN = 14;
 /** The extra height of a long time gap in the compact scale, in pixels. */
@@ -37,7 +37,7 @@ class Layout {
     const widest = this.run.clock.formatNumber(this.run.events.at(-1)?.at ?? 0).length;
     this.gutter = 26 + widest * 7;
     const left = this.gutter + this.lanes * 8 + 8;
-    const descriptionWidth = Math.max(250, this.view.width * 0.36);
+    const descriptionWidth = Math.max(250, this.view.width * 0.42);
     const available = this.view.width - left - descriptionWidth;
     const count = Math.max(1, this.order.length);
     const besideWholeText = Math.max(LABELED_COLUMN_WIDTH, (this.view.width - left - WHOLE_TEXT_WIDTH) / count);

@@ -11,7 +11,7 @@ function printable(page) {
 }
 
 function sheets(page) {
-  const layout = new Layout(page.run, page.filter, { scale: "compact", zoom: 0.7, width: 980 });
+  const layout = new Layout(page.run, page.filter, { scale: "compact", zoom: 0.65, width: 980 });
   const { list } = layout;
   const around = layout.rowAt(page.run.violation)?.index ?? 0;
   const from = Math.max(0, Math.min(around - MAX_PRINTED_ROWS + 5, list.length - MAX_PRINTED_ROWS));

@@ -4,9 +4,11 @@
 #![cfg(feature = "local")]
 
 mod clients;
+mod damaged_copy;
 mod engine;
 mod gateway;
 #[cfg(feature = "lab")]
 mod handle;
+mod handle_stop;
 mod reliable;
 mod storage;

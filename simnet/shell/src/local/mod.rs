@@ -46,7 +46,7 @@ pub use wire::{address, fault_injector, frame, mutation, transport, zmtp};
 #[doc(hidden)]
 pub use disk::{folder, journal, medium, storage};
 #[doc(hidden)]
-pub use process::{control, todo};
+pub use process::{control, experiment_node::is_experiment_node, todo};
 #[doc(hidden)]
 pub use record::merge;
 #[cfg(feature = "lab")]

@@ -93,6 +93,7 @@ pub(crate) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
         super::shell::protocol_of(shell, arguments.protocol.as_deref(), arguments.experiment.as_deref())?;
     if let (Some(options), Some(roles)) = (&arguments.options, &arguments.roles) {
         crate::local::process::todo::report_to_parent();
+        crate::local::process::experiment_node::mark_as_experiment_node();
         let setup = serde_json::from_str(roles).and_then(|json| (protocol.from_json)(&json));
         let played = setup.context("the roles are malformed")?.play(options);
         return status(&options.names[options.me.index()], played.map(|()| Ended::Told), false);

@@ -6,6 +6,7 @@ use crate::lab::commands::{duration_flag, waiting};
 use crate::lab::experiment;
 use crate::local::process::child::{Signals, is_watched};
 use crate::local::process::control::{FromNode, ToNode};
+use crate::local::process::experiment_node::mark_as_experiment_node;
 use crate::local::process::node::Options;
 use crate::local::process::peers::{Host, PeerList};
 use crate::local::process::{dns, todo};
@@ -62,6 +63,7 @@ pub(super) fn node<P: Programs>(arguments: &Arguments) -> Result<ExitCode> {
 
     if let Some(options) = &arguments.options {
         todo::report_to_parent();
+        mark_as_experiment_node();
         let name = options.names.get(options.me.index()).context("the options name no node")?;
         return block_on(run_for_parent(&roles, name, timeout)).with_context(|| name.to_string());
     }

@@ -25,6 +25,8 @@ const MAX_KINDS: usize = 6;
 const MIN_REQUESTS_FOR_RATE: u64 = 20;
 /// The verdict of a run without any problem.
 const PASSED: &str = "passed";
+/// The verdict of a run whose only problem is a bound of its experiment.
+const MISSED_BOUND: &str = "missed a bound";
 /// The endings of the keys that hold a time, each with the number of nanoseconds in its unit.
 const TIME_SUFFIXES: [(&str, u64); 3] = [("_ns", 1), ("_us", 1_000), ("_ms", 1_000_000)];
 /// The end of a warning about an overloaded host.
@@ -52,6 +54,16 @@ pub fn page(title: &str, outcome: &Outcome, status: u8) -> String {
 pub fn system_page(title: &str, outcome: &Outcome, status: u8) -> String {
     let verdict = if status == 0 { "finished" } else { "did not finish" };
     summary(title, outcome, verdict)
+}
+
+/// Replaces [`page`] or [`system_page`] for a run whose exit status is 0, but which has missed a bound in `[hold]`.
+#[doc(hidden)]
+pub fn missed_bound_page(title: &str, outcome: &Outcome, is_system: bool) -> String {
+    let summary = summary(title, outcome, MISSED_BOUND);
+    if is_system {
+        return summary;
+    }
+    format!("\n{}{summary}{}", messages_table(outcome), conclusion(outcome, 0))
 }
 
 /// Formats the latencies, the `verdict`, the facts and the warnings of a run.
@@ -104,7 +116,7 @@ fn facts_table(outcome: &Outcome, verdict: &str) -> String {
     let mut facts = table::plain();
     for (key, value) in outcome.outcome.iter().filter(|(key, _)| *key != outcome::MEASURES) {
         // A lab names its liveness property, which matters only if the run has missed it.
-        if key == "rule" && verdict == PASSED {
+        if key == "rule" && matches!(verdict, PASSED | MISSED_BOUND) {
             continue;
         }
         if let (outcome::VALUES, Value::Object(values)) = (key.as_str(), value) {

@@ -43,7 +43,7 @@ use tokio::sync::mpsc;
 
 /// The maximum number of requests queued for the process. Beyond this, the gateway's tasks stop reading from
 /// their sockets.
-const MAX_QUEUED_REQUESTS: usize = 1_024;
+pub(crate) const MAX_QUEUED_REQUESTS: usize = 1_024;
 
 /// The node's end of a gateway. Pass it to [`run_with_gateway`](crate::local::node::run_with_gateway).
 pub struct Gateway<M> {

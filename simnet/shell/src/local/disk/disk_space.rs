@@ -41,11 +41,20 @@ pub fn keep_reserve(directory: &Path) -> io::Result<()> {
     if should_write { fs::write(path, vec![0xFF; RESERVE_BYTES as usize]) } else { Ok(()) }
 }
 
+/// Returns whether a copy of the journal fits without making the disk [nearly full](is_nearly_full).
+pub(super) fn fits_copy_of_journal(directory: &Path) -> bool {
+    let needed = 2 * size_of(directory, "journal") + RESERVE_BYTES;
+    free_bytes(directory).is_none_or(|free| free >= needed)
+}
+
+pub(super) fn is_lack_of_space(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
 /// Shrinks the reserve if `error` reports a lack of space. Returns whether it freed any.
 pub(crate) fn free_some_reserve(directory: &Path, error: &io::Error) -> bool {
     let size = size_of(directory, RESERVE);
-    let lacks_space = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
-    if !lacks_space || size == 0 {
+    if !is_lack_of_space(error) || size == 0 {
         return false;
     }
     shrink_reserve(directory, size.saturating_sub(RESERVE_STEP_BYTES))

@@ -3,6 +3,7 @@
 use super::disk_space;
 use super::medium::Medium;
 use super::preallocated_file::{PreallocatedFile, read_all, write_at};
+use crate::local::console::warn;
 use simnet_core::checksum::crc32c;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::hash::{BuildHasher, RandomState};
@@ -17,6 +18,7 @@ use std::path::{Path, PathBuf};
 /// | `journal.mark` | the journal's [sync marker](super::journal::mark) |
 /// | `lock` | locked by the owning process; holds the directory ID and its checksum once a journal exists |
 /// | `journal.next` | the output file of the next compaction; exists while the directory is open |
+/// | `journal.damaged` | a damaged journal as it was before its repair; a node never reads, replaces or deletes it |
 /// | `cluster.json` | the [cluster](crate::local::cluster) of a manually started node |
 /// | `reserve` | [disk space](super::disk_space) for the journal when the disk is full; optional |
 ///
@@ -43,6 +45,7 @@ pub(crate) const JOURNAL: &str = "journal";
 pub(crate) const MARK: &str = "journal.mark";
 pub(crate) const LOCK: &str = "lock";
 pub(crate) const NEXT: &str = "journal.next";
+pub(crate) const DAMAGED: &str = "journal.damaged";
 const OLD: &str = "journal.old";
 
 impl Drop for Folder {
@@ -115,6 +118,20 @@ impl Folder {
     /// Returns the file from [`Folder::take_next`].
     pub(super) fn put_next(&mut self, next: PreallocatedFile) {
         self.next = Some(next);
+    }
+
+    /// Copies the journal to `copy`. The file gets that name only once it is whole and durable.
+    fn copy_journal(&mut self, copy: &Path) -> io::Result<()> {
+        if !disk_space::fits_copy_of_journal(&self.path) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        let bytes = self.journal()?.read()?;
+        self.write_next_in_pieces(&mut [bytes].into_iter())?;
+        self.sync_next()?;
+
+        self.next = None;
+        fs::rename(self.path.join(NEXT), copy)?;
+        self.sync_folder()
     }
 
     fn journal(&mut self) -> io::Result<&mut PreallocatedFile> {
@@ -249,6 +266,27 @@ impl Medium for Folder {
         // An ID with a bad checksum was torn by a power failure. It still proves that a journal existed,
         // because the journal is created first, so return the all-zero ID instead of `None`.
         Ok(Some([0; 8]))
+    }
+
+    fn keep_damaged_copy(&mut self) -> io::Result<()> {
+        let copy = self.path.join(DAMAGED);
+        let shown = copy.display();
+        if copy.try_exists()? {
+            warn(format_args!(
+                "warning: repairing the journal without a new copy, because {shown} holds an earlier one"
+            ));
+            return Ok(());
+        }
+        match self.copy_journal(&copy) {
+            Ok(()) => warn(format_args!(
+                "kept a copy of the damaged journal in {shown}; next: delete it once the cluster has all of its data"
+            )),
+            Err(error) if disk_space::is_lack_of_space(&error) => warn(format_args!(
+                "warning: repairing the journal without a copy, because the disk has too little space for {shown}"
+            )),
+            Err(error) => return Err(error),
+        }
+        Ok(())
     }
 
     #[allow(clippy::disallowed_methods, reason = "directory IDs must be unique")]

@@ -97,6 +97,14 @@ pub trait Medium {
     fn kept_number(&mut self) -> io::Result<Option<[u8; 8]>> {
         Ok(None)
     }
+    /// Keeps a durable copy of the journal, which is damaged and about to be replaced. An earlier copy is never
+    /// overwritten.
+    ///
+    /// # Errors
+    /// Returns any I/O error except a lack of space, which only causes a warning.
+    fn keep_damaged_copy(&mut self) -> io::Result<()> {
+        Ok(())
+    }
     /// Generates a unique directory ID.
     fn new_number(&mut self) -> [u8; 8] {
         [1; 8]

@@ -423,6 +423,11 @@ impl<M: Medium> FileStorage<M> {
 
         let mut compaction_error = None;
         if let Some(last) = writes.iter().rposition(|write| matches!(write, Write::Checkpoint { .. })) {
+            if self.damage.is_some() {
+                // The repair discards intact entries, which no other node may have.
+                let copied = self.medium.keep_damaged_copy();
+                self.io("keep a copy of the damaged", copied)?;
+            }
             // A checkpoint supersedes the old log, so write a new journal that holds only the current
             // records, the checkpoint and the writes after it.
             match self.replace(writes[last..].iter().map(Cow::Borrowed)) {

@@ -6,6 +6,7 @@ pub mod control;
 pub(crate) mod dns;
 pub mod embedded;
 pub mod engine;
+pub(crate) mod experiment_node;
 pub(super) mod fault_rules;
 pub(super) mod handle;
 mod narration;

@@ -8,7 +8,7 @@ use super::node_disk::Disk;
 use super::outbox::{Outbox, Outgoing};
 use super::polling::Polling;
 use super::silence::Silence;
-use crate::local::clients::gateway::Gateway;
+use crate::local::clients::gateway::{Gateway, MAX_QUEUED_REQUESTS};
 use crate::local::console::warn;
 use crate::local::disk::storage::{Opened, StorageError};
 use crate::local::or_never;
@@ -230,6 +230,24 @@ const MARKER_DELAY_US: u64 = 1_000;
 const BATCH_SIZE: usize = 64;
 /// The longest sleep of a paused node, in microseconds. It keeps the deadline of an endless pause representable.
 const MAX_PAUSED_SLEEP_US: u64 = 60_000_000;
+/// How long a [graceful](Shutdown::Graceful) shutdown waits for the peers to read the last messages.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How a node stops. It saves its storage in either case.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shutdown {
+    /// Queued requests and messages are discarded.
+    Immediate,
+    /// The process receives the gateway's queued requests, and its messages are sent.
+    Graceful,
+}
+
+/// A stop signal without a value requests an immediate shutdown.
+impl From<()> for Shutdown {
+    fn from((): ()) -> Self {
+        Shutdown::Immediate
+    }
+}
 
 /// Why the event loop has woken up.
 enum Wakeup {
@@ -317,7 +335,7 @@ pub(super) async fn run_with_hosts(
     membership: Option<Membership>,
     (bound, addresses, hosts): (Bound, Addresses, Vec<String>),
     driver: Option<DriverLink>,
-    stop: impl Future<Output = ()>,
+    stop: impl Future<Output: Into<Shutdown>>,
 ) -> Result<Report, NodeError> {
     let (disk, Opened { mut contents, written, .. }) = Disk::open(&options, inner.repairs_log())?;
     let mut gate = Gate::new(membership, options.me, &options.names);
@@ -369,13 +387,16 @@ pub(super) async fn run_with_hosts(
         has_sent: false,
         watched_senders: Vec::new(),
     };
-    let ended = event_loop.run_until(identity, written, stop).await;
-    // The events are recorded even when the node fails.
-    event_loop.record()?;
+    let ended = match event_loop.run_until(identity, written, async { stop.await.into() }).await {
+        Ok(shutdown) => event_loop.shut_down(shutdown).await,
+        Err(error) => Err(error),
+    };
+    // Even a node that has failed records its events, and frees its address and its directory for the next start.
+    let recorded = event_loop.record();
+    event_loop.wire.close().await;
+    event_loop.disk.close().await;
+    recorded?;
     ended?;
-    event_loop.save().await?;
-    // Wait until the socket is closed, so that the same program can listen on its address again.
-    event_loop.wire.tasks.shutdown().await;
 
     let counts = event_loop.wire.counts();
     let wire = WireReport {
@@ -394,8 +415,8 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         &mut self,
         identity: Identity,
         written: u64,
-        stop: impl Future<Output = ()>,
-    ) -> Result<(), NodeError> {
+        stop: impl Future<Output = Shutdown>,
+    ) -> Result<Shutdown, NodeError> {
         tokio::pin!(stop);
         while let Some(driver) = &mut self.driver
             && let Ok(added) = driver.rules.try_recv()
@@ -414,7 +435,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
             self.has_sent = false;
             let wakes_at = self.wakes_at();
             let wakeup = tokio::select! {
-                () = &mut stop => return Ok(()),
+                shutdown = &mut stop => return Ok(shutdown),
                 envelope = self.wire.receive(), if !self.halted => Wakeup::Message(envelope),
                 () = poll_fn(|context| self.inner.poll_requests(context)), if !self.halted => Wakeup::Requests,
                 done = self.disk.finished(), if !self.halted => {
@@ -433,7 +454,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
                 tokio::select! {
                     biased;
                     resumed = self.wait_while_paused() => resumed?,
-                    () = &mut stop => return Ok(()),
+                    shutdown = &mut stop => return Ok(shutdown),
                 }
             }
             match wakeup {
@@ -701,6 +722,35 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         let name = self.inner.message_name(&envelope);
         self.outbox.push(Outgoing { to, name, envelope }, self.clock.now_us());
         self.release_batch();
+    }
+
+    async fn shut_down(&mut self, shutdown: Shutdown) -> Result<(), NodeError> {
+        if shutdown == Shutdown::Graceful {
+            self.finish_accepted_work().await?;
+            self.wire.flush(FLUSH_TIMEOUT).await;
+        }
+        self.record()?;
+        self.save().await
+    }
+
+    /// Delivers the gateway's queued requests, and completes every sync, which releases the messages that wait for it.
+    /// It ends even under load, because the process receives no other event.
+    async fn finish_accepted_work(&mut self) -> Result<(), NodeError> {
+        self.inner.take_requests(MAX_QUEUED_REQUESTS);
+        self.inner.serve(self.clock.now_us())?;
+        loop {
+            if let Disk::Committing(_) = self.disk {
+                self.disk.finished().await?;
+                self.synced();
+            }
+            let Some(writes) = self.act()? else { return Ok(()) };
+            self.gate.observe(&writes);
+            self.flush_gate();
+            let is_in_progress = self.disk.commit(writes, None, INLINE_COMMIT_THRESHOLD)?;
+            if !is_in_progress {
+                self.synced();
+            }
+        }
     }
 
     /// Prepares for a clean shutdown: waits for the commit in progress, then commits the unsynced writes.

@@ -99,6 +99,18 @@ impl Disk {
         storage.mark()
     }
 
+    /// Waits until no thread uses the storage, and unlocks the directory.
+    pub async fn close(mut self) {
+        if let Disk::Committing(_) = self {
+            // Only a node that has already failed leaves a commit in progress.
+            let _ = self.finished().await;
+        }
+        let Disk::Idle { storage, .. } = self else { return };
+        for thread in storage.close() {
+            let _ = tokio::task::spawn_blocking(move || thread.join()).await;
+        }
+    }
+
     /// Waits for the commit in progress, or forever if there is none. This method is cancel safe.
     pub async fn finished(&mut self) -> Result<(), StorageError> {
         let Disk::Committing(work) = self else { return pending().await };

@@ -88,7 +88,7 @@ impl DatagramSocket {
             counts: counts.clone(),
         }));
         let queues = vec![outgoing_sender; identity.nodes as usize];
-        Wire { me: identity.me, queues, envelopes, counts, tasks }
+        Wire { me: identity.me, queues, envelopes, counts, tasks, dialers: JoinSet::new() }
     }
 
     /// Sends a datagram, which the fault injector may drop, duplicate or reorder. Fails if the OS refuses it.

@@ -51,7 +51,7 @@ impl Dialer {
         let mut refusals = 0;
         // Hold the first frame until there is a connection, so that it is sent first.
         while let Some((_, first)) = self.outgoing.recv().await {
-            let (connection, address) = self.connect().await;
+            let Some((connection, address)) = self.connect().await else { return };
             self.counts.reached(self.peer);
             let opened = time::Instant::now();
             match self.send_frames(connection, address, &first).await {
@@ -95,18 +95,22 @@ impl Dialer {
     }
 
     /// Retries until it connects, with exponential backoff. Retries immediately if the peer's address
-    /// changes.
-    async fn connect(&mut self) -> (Connection, SocketAddr) {
+    /// changes. Once the queue is closed, makes one last attempt, and returns `None` if that fails.
+    async fn connect(&mut self) -> Option<(Connection, SocketAddr)> {
         let mut pause = FIRST_PAUSE;
         let started = time::Instant::now();
         let mut is_reported = false;
         loop {
+            let is_last_attempt = self.outgoing.is_closed();
             let address = address_of(self.peer, &mut self.addresses).await;
             tokio::select! {
                 opened = Connection::open(address, self.framing) => if let Ok(connection) = opened {
-                    return (connection, address);
+                    return Some((connection, address));
                 },
                 () = address_changed(self.peer, address, &mut self.addresses) => continue,
+            }
+            if is_last_attempt {
+                return None;
             }
             if !is_reported && started.elapsed() >= LONGEST_PAUSE {
                 is_reported = true;
@@ -165,7 +169,7 @@ impl Dialer {
                 () = address_changed(self.peer, address, &mut self.addresses) => return Ok(()),
                 read = connection.read() => read?,
                 next = self.outgoing.recv() => {
-                    let Some((_, next)) = next else { return Ok(()) };
+                    let Some((_, next)) = next else { return connection.close().await };
                     self.framing.write(&next, &mut batch);
                     messages += 1;
                 }
@@ -201,6 +205,14 @@ impl Connection {
         let mut connection = Connection { stream, zmtp };
         time::timeout(HELLO_TIMEOUT, connection.handshake()).await??;
         Ok(connection)
+    }
+
+    /// Ends the stream, and waits until the peer has read all of it. The peer would discard the rest as soon as this
+    /// node's next incarnation connects.
+    async fn close(&mut self) -> io::Result<()> {
+        self.stream.shutdown().await?;
+        while self.read().await.is_ok() {}
+        Ok(())
     }
 
     /// With ZMTP, sends a DEALER handshake and waits for a ROUTER's READY, because ZeroMQ's RFC 23 allows no

@@ -71,6 +71,11 @@ impl<T> Receiver<T> {
         self.0.recv().await.map(|(item, _permit)| item)
     }
 
+    /// Returns whether all senders are dropped. Items may still be queued.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.0.is_closed()
+    }
+
     /// Returns the next item, if there is one, without waiting.
     pub(crate) fn try_recv(&mut self) -> Option<T> {
         self.0.try_recv().ok().map(|(item, _permit)| item)

@@ -44,15 +44,16 @@ impl Tcp {
         let counts = Arc::new(WireCounts::default());
         let (arrived, envelopes) = queue();
         let mut tasks = JoinSet::new();
+        let mut dialers = JoinSet::new();
         let mut queues = Vec::new();
         for peer in (0..identity.nodes).map(NodeId) {
             let (outgoing_sender, outgoing) = queue();
             queues.push(outgoing_sender);
             let addresses = addresses.clone();
             let counts = counts.clone();
-            tasks.spawn(Dialer { framing, identity, peer, outgoing, counts, addresses }.run());
+            dialers.spawn(Dialer { framing, identity, peer, outgoing, counts, addresses }.run());
         }
         tasks.spawn(accept::serve(self.listener, framing, identity, arrived, counts.clone()));
-        Wire { me: identity.me, queues, envelopes, counts, tasks }
+        Wire { me: identity.me, queues, envelopes, counts, tasks, dialers }
     }
 }

@@ -373,7 +373,10 @@ pub struct Wire {
     pub(crate) queues: Vec<Sender<OutgoingFrame>>,
     pub(crate) envelopes: Receiver<Envelope>,
     pub(crate) counts: Arc<WireCounts>,
+    /// The tasks that own the bound socket.
     pub(crate) tasks: JoinSet<()>,
+    /// The tasks of the outgoing connections. Each ends once its queue is closed and empty.
+    pub(crate) dialers: JoinSet<()>,
 }
 
 impl Wire {
@@ -402,6 +405,27 @@ impl Wire {
     /// Returns up to `limit` envelopes that have already arrived, without waiting.
     pub(crate) fn try_receive_many(&mut self, limit: usize) -> Vec<Envelope> {
         std::iter::from_fn(|| self.envelopes.try_recv()).take(limit).collect()
+    }
+
+    /// Stops receiving, and waits at most `timeout` for the running peers to read the messages that are queued for their
+    /// connections. Nothing may be sent afterwards.
+    pub(crate) async fn flush(&mut self, timeout: Duration) {
+        // Two nodes that stop together would otherwise wait for each other to read.
+        self.tasks.shutdown().await;
+        self.queues.clear();
+        let sent = async { while self.dialers.join_next().await.is_some() {} };
+        if tokio::time::timeout(timeout, sent).await.is_err() {
+            warn(format_args!(
+                "{}: its last messages may be lost, because a peer has not read them within {timeout:?}",
+                self.counts.node(self.me)
+            ));
+        }
+    }
+
+    /// Discards the queued messages, and waits until the address is free.
+    pub(crate) async fn close(&mut self) {
+        self.dialers.shutdown().await;
+        self.tasks.shutdown().await;
     }
 
     /// Returns the counters, which update while the transport runs.

@@ -15,6 +15,7 @@ use simnet_core::storage::{BackgroundCheckpoint, Write};
 use std::borrow::Cow;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::thread::{self, JoinHandle};
 
 /// A compaction is abandoned when the commits since its start exceed this many bytes.
 const MAX_LATER_BYTES: usize = 256 << 20;
@@ -42,21 +43,30 @@ impl Rewrite {
 
 /// Storage that the event loop, a commit thread and a compaction thread take turns to use.
 #[derive(Debug)]
-pub(crate) struct SharedStorage(Arc<Mutex<FileStorage<Folder>>>);
+pub(crate) struct SharedStorage {
+    storage: Arc<Mutex<FileStorage<Folder>>>,
+    /// The compaction threads that may still run. There can be several, because an abandoned one is not interrupted.
+    threads: Mutex<Vec<JoinHandle<()>>>,
+}
 
 impl SharedStorage {
     pub fn new(storage: FileStorage<Folder>) -> Self {
-        SharedStorage(Arc::new(Mutex::new(storage)))
+        SharedStorage { storage: Arc::new(Mutex::new(storage)), threads: Mutex::default() }
+    }
+
+    /// Closes the storage, and returns its compaction threads. The directory may stay locked until they have ended.
+    pub fn close(self) -> Vec<JoinHandle<()>> {
+        self.threads.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until no other thread uses the storage.
     pub fn lock(&self) -> MutexGuard<'_, FileStorage<Folder>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.storage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the storage, unless another thread is using it.
     pub fn try_lock(&self) -> Option<MutexGuard<'_, FileStorage<Folder>>> {
-        self.0.try_lock().ok()
+        self.storage.try_lock().ok()
     }
 
     /// Returns whether committing `bytes` bytes may have to compact the journal or wait for a compaction.
@@ -72,9 +82,16 @@ impl SharedStorage {
         checkpoint: Option<BackgroundCheckpoint>,
     ) -> Result<(), StorageError> {
         let Some(job) = self.commit_and_plan(writes, checkpoint)? else { return Ok(()) };
-        if let Err(error) = std::thread::Builder::new().name("compaction".to_string()).spawn(|| job.run()) {
-            self.lock().rewrite = None;
-            warn(format_args!("could not start a thread to compact the journal: {error}"));
+        match thread::Builder::new().name("compaction".to_string()).spawn(|| job.run()) {
+            Ok(thread) => {
+                let mut threads = self.threads.lock().unwrap_or_else(PoisonError::into_inner);
+                threads.retain(|earlier| !earlier.is_finished());
+                threads.push(thread);
+            }
+            Err(error) => {
+                self.lock().rewrite = None;
+                warn(format_args!("could not start a thread to compact the journal: {error}"));
+            }
         }
         Ok(())
     }
@@ -105,7 +122,7 @@ impl SharedStorage {
             }
         };
         let job = Job {
-            storage: Arc::downgrade(&self.0),
+            storage: Arc::downgrade(&self.storage),
             token: Arc::default(),
             file,
             generation: storage.generation + 1,
@@ -161,8 +178,8 @@ impl Job {
     /// Writes the new journal and switches to it, unless the compaction has been abandoned meanwhile.
     fn run(mut self) {
         let length = self.write_checkpoint();
-        let Some(storage) = self.storage.upgrade().map(SharedStorage) else { return };
-        let mut storage = storage.lock();
+        let Some(storage) = self.storage.upgrade() else { return };
+        let mut storage = storage.lock().unwrap_or_else(PoisonError::into_inner);
         let is_current =
             storage.rewrite.as_ref().is_some_and(|rewrite| Arc::ptr_eq(&rewrite.token, &self.token));
         let rewrite = if is_current { storage.rewrite.take() } else { None };

@@ -1,7 +1,7 @@
 //! Reads the data directory of a stopped node without changing it, and copies its intact part.
 
 use super::record::{self, Record};
-use crate::local::disk::folder::{JOURNAL, LOCK, MARK, NEXT, create_dir_durably};
+use crate::local::disk::folder::{DAMAGED, JOURNAL, LOCK, MARK, NEXT, create_dir_durably};
 use crate::local::disk::journal::{self, IntactPrefix};
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
@@ -15,7 +15,7 @@ pub struct Inspection {
     directory: PathBuf,
     journal_bytes: Vec<u8>,
     record: io::Result<Option<Record>>,
-    _lock: Option<File>,
+    lock: Option<File>,
 }
 
 impl Inspection {
@@ -43,8 +43,25 @@ impl Inspection {
             directory: directory.to_owned(),
             journal_bytes,
             record: Record::read(directory),
-            _lock: lock,
+            lock,
         })
+    }
+
+    /// Reads `journal.damaged` in place of the journal, if the directory has it. A node keeps that copy of a damaged
+    /// journal before it repairs the original.
+    ///
+    /// # Errors
+    /// Fails if the copy cannot be read.
+    pub fn before_repair(&self) -> io::Result<Option<Self>> {
+        let Some(journal_bytes) = read_if_present(&self.directory.join(DAMAGED))? else { return Ok(None) };
+        Ok(Some(Inspection {
+            // The sync marker describes the repaired journal.
+            journal: journal::intact_prefix(&journal_bytes, &[]),
+            directory: self.directory.clone(),
+            journal_bytes,
+            record: Record::read(&self.directory),
+            lock: self.lock.as_ref().map(File::try_clone).transpose()?,
+        }))
     }
 
     /// Returns the program that wrote the directory, if that is recorded.

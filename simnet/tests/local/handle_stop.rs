@@ -1,0 +1,132 @@
+//! Tests that `NodeHandle::stop` sends what the node has accepted, and frees what the node has used.
+
+use serde::{Deserialize, Serialize};
+use simnet::local::NodeHandle;
+use simnet::local::gateway::Gateway;
+use simnet::test_kit::{TIMEOUT, reserve_ports};
+use simnet::{Cluster, Context, Message, NodeId, Observe, Process};
+use std::net::TcpListener;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+const RECEIVER: NodeId = NodeId(1);
+const PROGRAM: NodeId = NodeId(2);
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+enum Request {
+    /// Stores the text, and sends it to the receiver after the sync.
+    Forward(String),
+    Output(String),
+    /// Starts a compaction on another thread, and then reports an output.
+    Compact,
+    Panic,
+}
+
+impl Message for Request {
+    fn name(&self) -> &'static str {
+        "Request"
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Forwarder;
+
+impl Process for Forwarder {
+    type Message = Request;
+    type Timer = ();
+    type Output = String;
+
+    fn start(&mut self, ctx: &mut Context<'_, Self>) {
+        ctx.storage().release();
+        ctx.set_timer((), Duration::MAX);
+    }
+
+    fn receive(&mut self, _: NodeId, request: Request, ctx: &mut Context<'_, Self>) {
+        match request {
+            Request::Forward(text) => {
+                ctx.storage().append(&text);
+                ctx.storage().sync();
+                ctx.send(RECEIVER, Request::Output(text));
+            }
+            Request::Output(text) => ctx.output(text),
+            Request::Compact => {
+                ctx.storage().append(&"x".repeat(10_000));
+                ctx.storage().checkpoint_in_background(&(), Arc::new(b"state"), &());
+                ctx.storage().sync();
+                ctx.output(String::new());
+            }
+            Request::Panic => panic!("as requested"),
+        }
+    }
+}
+
+impl Observe for Forwarder {
+    type View = ();
+
+    fn view(&self) {}
+}
+
+/// Starts one node. The sender listens on `port`, and the receiver on the next one.
+async fn start(name: &str, port: u16, data: Option<&Path>) -> (NodeHandle<String>, mpsc::Sender<Request>) {
+    let mut cluster = Cluster::new();
+    cluster.node("sender", || Forwarder);
+    cluster.node("receiver", || Forwarder);
+    cluster.outsider("program");
+    let peers = format!("sender=127.0.0.1:{port},receiver=127.0.0.1:{}", port + 1);
+    let (gateway, requests) = Gateway::new(PROGRAM, drop);
+    let node = NodeHandle::start_with_gateway(&cluster, name, &peers, data, gateway).await;
+    (node.unwrap(), requests)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn last_messages_arrive_in_order() {
+    let directory = tempfile::tempdir().unwrap();
+    let port = reserve_ports(2);
+    let (mut receiver, _) = start("receiver", port, None).await;
+    let texts: Vec<String> = (0..200).map(|number| number.to_string()).collect();
+
+    for of_one_incarnation in texts.chunks(10) {
+        let (sender, requests) = start("sender", port, Some(directory.path())).await;
+        for text in of_one_incarnation {
+            requests.send(Request::Forward(text.clone())).await.unwrap();
+        }
+        sender.stop().await.unwrap();
+    }
+
+    for text in texts {
+        assert_eq!(timeout(TIMEOUT, receiver.recv()).await.unwrap().unwrap(), text);
+    }
+}
+
+#[tokio::test]
+async fn absent_or_stalled_peer_does_not_block() {
+    let port = reserve_ports(2);
+    for is_listening in [false, true] {
+        let _never_reads = is_listening.then(|| TcpListener::bind(("127.0.0.1", port + 1)).unwrap());
+        let (sender, requests) = start("sender", port, None).await;
+
+        requests.send(Request::Forward("x".repeat(7_000_000))).await.unwrap();
+
+        timeout(TIMEOUT, sender.stop()).await.expect("`stop` must return").unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restarts_during_a_compaction() {
+    let directory = tempfile::tempdir().unwrap();
+    let port = reserve_ports(2);
+
+    for should_fail in [false, true].repeat(50) {
+        let (mut node, requests) = start("sender", port, Some(directory.path())).await;
+        requests.send(Request::Compact).await.unwrap();
+        node.recv().await.unwrap();
+        if should_fail {
+            requests.send(Request::Panic).await.unwrap();
+        }
+
+        assert_eq!(node.stop().await.is_err(), should_fail);
+    }
+}

@@ -1,5 +1,5 @@
-//! Works only while it is the leader. Start several, and then stop the leader or the server. It needs Part D, and the
-//! server needs Parts A to C.
+//! Works only while it is the leader. Start several, and then stop the leader or restart the server. It needs Part D,
+//! and the server needs Parts A to C.
 //!
 //! ```console
 //! server$ cargo run -p lab-coordination -- serve --debug
@@ -21,9 +21,9 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
 async fn main() -> Result<()> {
     let server = std::env::args().nth(1).context("usage: lead HOST:PORT")?;
     let remote = Remote::connect(&server, SESSION_TIMEOUT, |_| {})?;
-    let mut leadership = Leadership::contend(remote, "/election")?;
+    let mut leadership = Leadership::contend_until_dropped(remote, "/election")?;
 
-    // Both methods fail once this program is out of the election, for example because its session has expired.
+    // The contender outlasts outages and expired sessions. Both methods fail if the server refuses one of its requests.
     let mut ticks = tokio::time::interval(Duration::from_secs(1));
     loop {
         tokio::select! {

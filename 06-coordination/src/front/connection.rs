@@ -39,9 +39,10 @@ impl Connection {
         };
         let Some(granted) = reply else { return Ok(None) };
 
-        // The server answers every ping, so a connection that is silent for this long is dead.
+        // The server answers every ping, so a connection that is silent for two thirds of the timeout is dead. The last
+        // third remains for resuming the session on a new one.
         let session_timeout = Duration::from_millis(u64::from(granted.timeout_ms).max(1));
-        connection.stream.set_read_timeout(Some(session_timeout))?;
+        connection.stream.set_read_timeout(Some(session_timeout * 2 / 3))?;
         connection.stream.set_write_timeout(Some(session_timeout))?;
         Ok(Some((connection, granted)))
     }
@@ -85,4 +86,29 @@ fn connect(server: &str) -> io::Result<TcpStream> {
         }
     }
     Err(last_error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::TcpListener;
+
+    #[test]
+    fn silence_leaves_time_to_resume_the_session() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let (mut server, _) = listener.accept().unwrap();
+        let mut reply = Vec::new();
+        wire::write_granted(
+            Some(&Granted { session: 1, password: [0; 16], timeout_ms: 6_000 }),
+            true,
+            &mut reply,
+        );
+        server.write_all(&reply).unwrap();
+
+        let handshake = Handshake::new(0, Duration::MAX, None);
+        let (connection, _) = Connection::shake_hands(client, &handshake).unwrap().unwrap();
+
+        assert_eq!(connection.stream.read_timeout().unwrap(), Some(Duration::from_secs(4)));
+    }
 }

@@ -1,6 +1,7 @@
 //! `coordination elect`, which runs one contender of a leader election. Provided code.
 
 use crate::front::commands::Server;
+use crate::front::election_client::has_sequence_number;
 use crate::front::leadership::{Leadership, LeadershipError};
 use crate::recipes::lock::Lock;
 use clap::Args;
@@ -34,7 +35,8 @@ impl Elect {
         let timeout = remote.granted_timeout();
         print_line(format_args!("{name}: has a session that expires after {timeout:?} of silence"));
         // The first contender finds no root.
-        let ahead = remote.children(ROOT).unwrap_or_default().len();
+        let children = remote.children(ROOT).unwrap_or_default();
+        let ahead = children.iter().filter(|name| has_sequence_number(name)).count();
         if ahead > 0 {
             print_line(format_args!("{name}: waits behind {}", plural(ahead, "contender")));
         }

@@ -1,13 +1,14 @@
 //! [`Leadership`], which runs the [election recipe](lock::lead) in the background. Provided code.
 
 use crate::error::Error;
+use crate::front::election_client::{ElectionClient, OnLoss};
 use crate::front::remote::Remote;
-use crate::front::session::Session;
+use crate::front::session::{RECONNECT_DELAY, Session};
 use crate::recipes::lock::{self, Lock};
 use crate::zk::{Step, Stop, Zk};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How often [`Leadership::changed`] checks. One long timer would not do, because timers stop while a laptop sleeps.
@@ -15,7 +16,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// How long dropping the handle waits for the server's confirmation.
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Why a contender is out of the election. To contend again, create a new [`Leadership`] with a new [`Remote`].
+/// Why a contender is out of the election. [`Leadership::contend_until_dropped`] recovers from the first three.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum LeadershipError {
@@ -38,43 +39,70 @@ pub enum LeadershipError {
 
 /// One contender of a leader election. `examples/lead.rs` is a complete program.
 ///
+/// Children of the election's root whose names do not end with a sequence number are ignored, so a leader can publish its
+/// address in one.
+///
+/// Do not delete a leader's znode to replace it. If that leader is disconnected, both it and its successor lead for up
+/// to a session timeout, and only their [fencing tokens](Lock::token) distinguish them.
+///
 /// Dropping the handle closes its session, so that the next contender leads at once. That blocks for one round trip,
 /// and for at most 1 s.
 pub struct Leadership {
-    session: Arc<Session>,
-    outcome: Arc<Outcome>,
+    shared: Arc<Shared>,
     /// What [`changed`](Self::changed) has last returned.
     reported_lock: Option<Lock>,
 }
 
-/// What the recipe's thread has found so far.
-#[derive(Default)]
-struct Outcome {
-    lock: OnceLock<Lock>,
-    error: OnceLock<LeadershipError>,
+/// What the handle and the recipe's thread share.
+struct Shared(Mutex<State>);
+
+struct State {
+    session: Arc<Session>,
+    /// The lock that `session` has acquired.
+    lock: Option<Lock>,
+    error: Option<LeadershipError>,
+    is_dropped: bool,
+}
+
+impl Shared {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl Leadership {
     /// Joins the election under the znode `root`, which is created if necessary. Does not wait to be elected.
     ///
-    /// The election takes over the session of `remote`, so connect a second time for other requests.
+    /// The election takes over the session of `remote`, so connect a second time for other requests. The contender is
+    /// out once it has lost that session or its znode, or has had no connection for a session timeout.
     ///
     /// # Errors
     /// Fails if the operating system cannot start a thread.
-    pub fn contend(mut remote: Remote, root: &str) -> io::Result<Self> {
-        let outcome = Arc::new(Outcome::default());
-        let handle =
-            Leadership { session: remote.pin_session(), outcome: outcome.clone(), reported_lock: None };
+    pub fn contend(remote: Remote, root: &str) -> io::Result<Self> {
+        Self::start(ElectionClient { remote, on_loss: OnLoss::Fail }, root)
+    }
+
+    /// Like [`contend`](Self::contend), but stays in the election until it is dropped, like Curator's `LeaderLatch`.
+    ///
+    /// The contender reconnects after an outage of any length, and keeps its place if its session has survived. If it has
+    /// lost its session or its znode, it joins the end of the queue with a new session, and may later lead with a new
+    /// [`Lock`]. Only [`LeadershipError::Refused`] and [`LeadershipError::Panicked`] end it.
+    ///
+    /// # Errors
+    /// Fails if the operating system cannot start a thread.
+    pub fn contend_until_dropped(remote: Remote, root: &str) -> io::Result<Self> {
+        Self::start(ElectionClient { remote, on_loss: OnLoss::Retry }, root)
+    }
+
+    fn start(mut client: ElectionClient, root: &str) -> io::Result<Self> {
+        let state =
+            State { session: client.remote.pin_session(), lock: None, error: None, is_dropped: false };
+        let shared = Arc::new(Shared(Mutex::new(state)));
+        let handle = Leadership { shared: shared.clone(), reported_lock: None };
         let root = root.to_string();
         std::thread::Builder::new().name("election".to_string()).spawn(move || {
-            let result = catch_unwind(AssertUnwindSafe(|| lead_until_deleted(&mut remote, &root, &outcome)));
-            let _ = outcome.error.set(match result {
-                Ok(Ok(())) => LeadershipError::Deleted,
-                Ok(Err(Stop::Error(Error::SessionExpired))) => LeadershipError::Expired,
-                Ok(Err(Stop::Error(Error::ConnectionLoss))) => LeadershipError::Unreachable,
-                Ok(Err(stop)) => LeadershipError::Refused(stop),
-                Err(_) => LeadershipError::Panicked,
-            });
+            let result = catch_unwind(AssertUnwindSafe(|| run_contender(&mut client, &root, &shared)));
+            shared.state().error = Some(result.unwrap_or(LeadershipError::Panicked));
         })?;
         Ok(handle)
     }
@@ -90,13 +118,14 @@ impl Leadership {
     /// # Errors
     /// Fails once this contender is out of the election, which is final.
     pub fn current(&self) -> Result<Option<Lock>, LeadershipError> {
-        if let Some(error) = self.outcome.error.get() {
-            return Err(*error);
+        let state = self.shared.state();
+        if let Some(error) = state.error {
+            return Err(error);
         }
-        if !self.session.is_certainly_alive() {
+        if !state.session.is_certainly_alive() {
             return Ok(None);
         }
-        Ok(self.outcome.lock.get().cloned())
+        Ok(state.lock.clone())
     }
 
     /// Waits until [`current`](Self::current) differs from this method's previous result, and returns it. The first call
@@ -118,15 +147,56 @@ impl Leadership {
 
 impl Drop for Leadership {
     fn drop(&mut self) {
+        let mut state = self.shared.state();
+        state.is_dropped = true;
+        let session = state.session.clone();
+        drop(state);
+
         // The recipe's current call then fails, which ends its thread.
-        self.session.close(RESIGN_TIMEOUT);
+        session.close(RESIGN_TIMEOUT);
     }
 }
 
-fn lead_until_deleted(zk: &mut dyn Zk, root: &str, outcome: &Outcome) -> Step<()> {
-    zk.ensure(root)?;
+/// Takes part in the election, and returns why that has ended.
+fn run_contender(client: &mut ElectionClient, root: &str, shared: &Shared) -> LeadershipError {
+    loop {
+        let created = <dyn Zk>::ensure(client, root);
+        let result = created.and_then(|()| lead_until_deleted(client, root, shared));
+        let error = match result {
+            Ok(()) => LeadershipError::Deleted,
+            Err(Stop::Error(Error::SessionExpired)) => LeadershipError::Expired,
+            Err(Stop::Error(Error::ConnectionLoss)) => LeadershipError::Unreachable,
+            // Another client has deleted the root, which the next attempt creates again.
+            Err(stop @ Stop::Error(Error::NoNode)) if created.is_ok() => LeadershipError::Refused(stop),
+            Err(stop) => return LeadershipError::Refused(stop),
+        };
+        if client.on_loss == OnLoss::Fail {
+            return error;
+        }
+
+        shared.state().lock = None;
+        replace_session(&mut client.remote, shared);
+        if shared.state().is_dropped {
+            return error;
+        }
+    }
+}
+
+/// Tries to open a new session, until that succeeds or the handle is dropped.
+#[allow(clippy::disallowed_methods, reason = "a real client runs in real time")]
+fn replace_session(remote: &mut Remote, shared: &Shared) {
+    while !shared.state().is_dropped {
+        std::thread::sleep(RECONNECT_DELAY);
+        if remote.replace_session().is_ok() {
+            shared.state().session = remote.pin_session();
+            return;
+        }
+    }
+}
+
+fn lead_until_deleted(zk: &mut dyn Zk, root: &str, shared: &Shared) -> Step<()> {
     let lock = lock::lead(zk, root)?;
-    let lock = outcome.lock.get_or_init(|| lock);
+    shared.state().lock = Some(lock.clone());
     while zk.exists_and_watch(&lock.path)?.is_some() {
         zk.wait_for(&lock.path)?;
     }

@@ -14,6 +14,7 @@ pub mod commands;
 mod connection;
 #[doc(hidden)]
 pub mod election;
+mod election_client;
 pub mod gateway;
 pub mod inspect;
 pub mod jute;

@@ -19,7 +19,7 @@ use std::time::Duration;
 /// watches across a restart of a server that has `--data`. If the session expires nevertheless, [`Zk::session`] returns 0,
 /// one call fails with [`Error::SessionExpired`], and the call after that opens a new session. So [`Zk::session`]
 /// may block while it connects. Whenever it returns 0, the next request fails with [`Error::SessionExpired`].
-/// Dropping the client closes its session.
+/// Dropping the client closes its session, and waits at most 5 s for the server to confirm that.
 ///
 /// # In an async program
 ///
@@ -78,6 +78,19 @@ impl Remote {
         self.session.clone()
     }
 
+    /// Closes the current session, and opens another one with the same identities.
+    pub(super) fn replace_session(&mut self) -> io::Result<()> {
+        self.session.close(IO_TIMEOUT);
+        self.session = Session::open(&self.server, self.timeout, self.session.credentials())?;
+        self.is_end_reported = false;
+        Ok(())
+    }
+
+    /// Returns whether the server grants new sessions. The current one is not affected.
+    pub(super) fn can_open_session(&self) -> bool {
+        Remote::connect(&self.server, self.timeout, |_| {}).is_ok()
+    }
+
     fn call<T>(&mut self, operation: impl FnOnce(&Session) -> Result<T, Error>) -> Step<T> {
         self.replace_ended_session()?;
         let result = operation(&self.session);
@@ -89,14 +102,11 @@ impl Remote {
         if !self.is_end_reported || self.is_pinned {
             return Ok(());
         }
-        self.session.close(Duration::ZERO);
-        let Ok(session) = Session::open(&self.server, self.timeout, self.session.credentials()) else {
+        if self.replace_session().is_err() {
             // Callers such as `ensure` retry at once.
             self.pause(RECONNECT_DELAY)?;
             return Err(Error::ConnectionLoss.into());
-        };
-        self.session = session;
-        self.is_end_reported = false;
+        }
         Ok(())
     }
 }

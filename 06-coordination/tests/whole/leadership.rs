@@ -4,7 +4,8 @@ use crate::served::Server;
 use coordination::front::leadership::{Leadership, LeadershipError};
 use coordination::front::remote::Remote;
 use coordination::recipes::lock::Lock;
-use simnet::test_kit::wait_for;
+use simnet::test_kit::{TIMEOUT, wait_for};
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 const ROOT: &str = "/app/election";
@@ -62,4 +63,91 @@ fn leader_without_answers_stops_within_the_session_timeout() {
     std::thread::sleep(session_timeout);
 
     assert!(!matches!(leader.current(), Ok(Some(_))));
+}
+
+fn contend_until_dropped(server: &Server, session_timeout: Duration) -> Leadership {
+    let remote = Remote::connect(&server.address, session_timeout, |_| {}).unwrap();
+    Leadership::contend_until_dropped(remote, ROOT).unwrap()
+}
+
+#[test]
+fn election_outlasts_an_outage() {
+    let session_timeout = Duration::from_secs(4);
+    let directory = tempfile::tempdir().unwrap();
+    let flags = ["--data", directory.path().to_str().unwrap()];
+    let server = Server::start_on_reserved_port(&flags);
+    let port = server.port().to_string();
+    let leader = contend_until_dropped(&server, session_timeout);
+    let lock = elected(&leader);
+    let successor = contend_until_dropped(&server, session_timeout);
+    let remote = Remote::connect(&server.address, session_timeout * 5 / 4, |_| {}).unwrap();
+    let quitter = Leadership::contend(remote, "/other").unwrap();
+    elected(&quitter);
+
+    drop(server);
+    assert_eq!(wait_for("`contend` gives up", || quitter.current().err()), LeadershipError::Unreachable);
+    wait_for("the lease has ended", || leader.current().unwrap().is_none().then_some(()));
+    let _server = Server::start(&port, &flags);
+
+    assert_eq!(elected(&leader), lock);
+    assert_eq!(successor.current(), Ok(None));
+    drop(leader);
+    assert!(elected(&successor).token > lock.token);
+}
+
+#[test]
+fn contender_replaces_its_znode_and_its_session() {
+    let server = Server::start_on_reserved_port(&[]);
+    let port = server.port().to_string();
+    let contender = contend_until_dropped(&server, Duration::MAX);
+    let elected_after =
+        |old: &Lock| wait_for("a new lock", || contender.current().unwrap().filter(|new| new != old));
+    let first = elected(&contender);
+
+    server.connect().delete(&first.path).unwrap();
+    let second = elected_after(&first);
+    assert!(second.token > first.token);
+
+    // A server without a data directory forgets its sessions when it restarts.
+    drop(server);
+    let server = Server::start(&port, &[]);
+    let third = elected_after(&second);
+    assert_eq!(server.connect().created_by(&third.path), Ok(third.token));
+}
+
+#[test]
+fn contender_that_is_dropped_in_an_outage_ends() {
+    let server = Server::start_on_reserved_port(&[]);
+    // The contender's thread owns the client, and with it this sender.
+    let (sender, outputs) = channel();
+    let remote = Remote::connect(&server.address, TIMEOUT, move |_| _ = sender.send(())).unwrap();
+    let contender = Leadership::contend_until_dropped(remote, ROOT).unwrap();
+    elected(&contender);
+
+    drop(server);
+    drop(contender);
+
+    assert_eq!(outputs.recv_timeout(TIMEOUT), Err(RecvTimeoutError::Disconnected));
+}
+
+#[tokio::test]
+async fn invalid_root_is_not_retried() {
+    let server = Server::start("0", &[]);
+
+    let mut misplaced = Leadership::contend_until_dropped(server.connect(), "no slash").unwrap();
+
+    assert!(matches!(misplaced.changed().await, Err(LeadershipError::Refused(_))));
+}
+
+#[test]
+fn other_children_are_no_contenders() {
+    let server = Server::start("0", &[]);
+    for name in ["leader", "host-0", "0", "präsidentin"] {
+        server.connect().ensure(&format!("{ROOT}/{name}")).unwrap();
+    }
+
+    let first = elected(&contend(&server));
+    let second = elected(&contend_until_dropped(&server, TIMEOUT));
+
+    assert!(second.token > first.token);
 }

@@ -14,6 +14,7 @@ use std::io::Write;
 use std::net::TcpListener;
 use std::process::Command;
 use std::thread;
+use std::time::Duration;
 
 #[test]
 fn waiting_client_replaces_a_connection_that_has_gone_silent() {
@@ -134,4 +135,17 @@ fn debug_log_shows_an_expiry() {
     client.signal("KILL");
 
     server.wait_for_line("session 0x1 expired; it had 0 ephemeral znodes");
+}
+
+#[test]
+fn dropped_client_closes_its_session_with_any_timeout() {
+    let server = Server::start("0", &[]);
+    for session_timeout in [Duration::MAX, Duration::ZERO] {
+        let mut remote = Remote::connect(&server.address, session_timeout, |_| {}).unwrap();
+        remote.create("/member", b"", Kind::Ephemeral, false).unwrap();
+
+        drop(remote);
+
+        assert_eq!(server.connect().exists("/member"), Ok(None));
+    }
 }

@@ -7,6 +7,7 @@
 #![allow(clippy::disallowed_types, reason = "the test waits for external processes in real time")]
 #![allow(missing_docs, reason = "test crates have no public API")]
 
+mod election;
 mod programs;
 mod random;
 

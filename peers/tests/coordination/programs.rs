@@ -90,7 +90,13 @@ impl Server {
 
     /// Kills the server and restarts it with the same port and data directory.
     fn restart(&mut self) {
+        self.restart_after(|| {});
+    }
+
+    /// Like [`restart`](Self::restart), and calls `during_outage` while the server is down.
+    pub fn restart_after(&mut self, during_outage: impl FnOnce()) {
         self.child.stop();
+        during_outage();
         self.child = self.command.spawn().map(ChildGuard::new).expect("the server starts");
         self.wait();
     }

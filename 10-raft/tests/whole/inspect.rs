@@ -8,6 +8,7 @@ use simnet::NodeId;
 use simnet::local::folder::Folder;
 use simnet::local::storage::FileStorage;
 use simnet::storage::Write;
+use simnet::test_kit::wait_for;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -76,6 +77,63 @@ fn only_survivor_keeps_the_writes_before_the_damage() {
     cluster.run(0, &["--force-new-cluster"]);
     assert_eq!(values(&mut cluster.client()), ["v1", "v2", "v3"]);
     assert_eq!(printed_last_entry(&cluster.log(0)), printed_last_entry(&report));
+}
+
+/// Stops a cluster after 5 writes, damages the fourth in m1's journal, and lets m1 repair that journal alone.
+fn cluster_after_a_repair() -> Cluster {
+    let mut cluster = Cluster::start();
+    let mut client = cluster.client();
+    for key in 1..=5 {
+        put(&mut client, key);
+        cluster.wait_for_journal(0, &encoded_put(key));
+    }
+    cluster.kill_all();
+    let directory = cluster.folder(0);
+    damage(&directory, &encoded_put(4));
+    let damaged = fs::read(directory.join("journal")).unwrap();
+
+    cluster.run(0, &[]);
+    cluster.wait_for_log(0, "kept a copy of the damaged journal");
+    wait_for("the journal is repaired", || {
+        fs::read(directory.join("journal")).ok().filter(|new| *new != damaged)
+    });
+    cluster.kill(0);
+
+    assert!(fs::read(directory.join("journal.damaged")).unwrap() == damaged, "the copy differs");
+    cluster
+}
+
+#[test]
+fn restarted_survivor_is_salvaged_from_its_copy() {
+    let mut cluster = cluster_after_a_repair();
+    let survivor = cluster.folder(0);
+    let salvaged = cluster.directory.path().join("salvaged");
+
+    let report = inspect(&survivor, Some(&salvaged)).unwrap();
+    for line in
+        ["damage: repaired", "discarded: the entries after index 0", "journal.damaged", "--salvage uses it"]
+    {
+        assert!(report.contains(line), "{report}");
+    }
+
+    copy_directory(&salvaged, &survivor);
+    cluster.run(0, &["--force-new-cluster"]);
+    assert_eq!(values(&mut cluster.client()), ["v1", "v2", "v3"]);
+}
+
+#[test]
+fn outdated_copy_is_not_salvaged() {
+    let mut cluster = cluster_after_a_repair();
+    cluster.run_all();
+    put(&mut cluster.client(), 6);
+    cluster.wait_for_journal(0, &encoded_put(6));
+    cluster.kill_all();
+
+    let report = inspect(&cluster.folder(0), None).unwrap();
+    let refusal = inspect(&cluster.folder(0), Some(&cluster.directory.path().join("salvaged"))).unwrap_err();
+
+    assert!(report.contains("--salvage ignores it") && !report.contains("discarded"), "{report}");
+    assert!(refusal.contains("use the directory as it is"), "{refusal}");
 }
 
 #[test]

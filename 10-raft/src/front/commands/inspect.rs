@@ -15,6 +15,11 @@ use simnet::storage::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+/// The file in which storage keeps a damaged journal before the member repairs it.
+const KEPT_COPY: &str = "journal.damaged";
+/// The record of `src/disk.rs` that holds where the log ended before the member lost part of it.
+const LOST_RECORD: &str = "lost";
+
 /// Print the cluster, the last entry and any damage of a stopped member's data directory.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Inspect {
@@ -34,14 +39,28 @@ impl Inspect {
     pub fn run(self) -> anyhow::Result<ExitCode> {
         let inspection = Inspection::read(&self.directory)?;
         print_line(inspection.describe_cluster())?;
-        match &inspection.journal.damage {
-            Some(damage) => print_line(format!("damage: in the journal {damage}"))?,
-            None => print_line("damage: none")?,
+        print_line(describe(&inspection, "the journal"))?;
+        if let Some(missing) = describe_discarded(&inspection) {
+            print_line(format!("discarded: {missing}"))?;
         }
-        print_line(format!("log: {}", describe_log(&inspection)))?;
+
+        let before_repair = inspection.before_repair()?;
+        let mut source = &inspection;
+        if let Some(kept) = &before_repair {
+            print_line(format!("kept copy: {KEPT_COPY} has the journal as it was before a repair"))?;
+            for line in describe(kept, "the copy").lines() {
+                print_line(format!("  {line}"))?;
+            }
+            if usable_end(kept) > usable_end(&inspection) {
+                print_line("  the copy has a later entry than the journal, so --salvage uses it")?;
+                source = kept;
+            } else {
+                print_line("  the copy has no later entry than the journal, so --salvage ignores it")?;
+            }
+        }
 
         if let Some(copy) = &self.salvage {
-            salvage(&inspection, copy).with_context(|| format!("cannot create {}", copy.display()))?;
+            salvage(source, copy).with_context(|| format!("cannot create {}", copy.display()))?;
             print_line(format!(
                 "copied the intact part to {}; next: start the member on it with --force-new-cluster",
                 copy.display()
@@ -49,6 +68,42 @@ impl Inspect {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Describes the damage and the log of a journal, which the text calls `name`.
+fn describe(inspection: &Inspection, name: &str) -> String {
+    let damage = match &inspection.journal.damage {
+        Some(damage) => format!("in {name} {damage}"),
+        None if describe_discarded(inspection).is_some() => "repaired, but entries are missing".to_string(),
+        None => "none".to_string(),
+    };
+    format!("damage: {damage}\nlog: {}", describe_log(inspection))
+}
+
+/// Describes the entries that the member has given up after a disk failure, unless a leader has replaced them.
+fn describe_discarded(inspection: &Inspection) -> Option<String> {
+    let record = inspection.journal.writes.iter().rev().find_map(|write| match write {
+        Write::Record { name, value } if name == LOST_RECORD => Some(value),
+        _ => None,
+    });
+    let former_end: Position = decode(record?)?;
+    let end = usable_end(inspection)?;
+    // A member that starts on an empty disk records the highest position, because it does not know its former log.
+    if former_end <= end || former_end.index == u64::MAX {
+        return None;
+    }
+    Some(format!(
+        "the entries after index {}, up to (term {}, index {}), which no leader has sent again",
+        end.index, former_end.term, former_end.index
+    ))
+}
+
+/// Returns the end of the log's intact part, if a member could start from that part.
+fn usable_end(inspection: &Inspection) -> Option<Position> {
+    if inspection.journal.may_lack_checkpoint {
+        return None;
+    }
+    last_entry(inspection, &inspection.journal.writes)
 }
 
 /// Describes where the intact part of the log ends, and what is lost after it.

@@ -383,27 +383,45 @@ fn show(measured: &Measured) -> String {
     }
 }
 
-/// Checks the `measures` and `notes` of a single run against the bounds of an experiment's `[hold]` table. Returns
-/// whether all of them are met, and a report with one line per bound.
+/// The result of checking bounds, with one line per bound.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Verdicts {
+    /// The lines of the bounds that are not met. They belong at the end of the output, where a user looks first.
+    pub unmet: String,
+    /// The lines of the bounds that are met or not checked.
+    pub others: String,
+}
+
+impl Verdicts {
+    /// Returns whether every bound that was checked is met.
+    pub fn held(&self) -> bool {
+        self.unmet.is_empty()
+    }
+
+    fn add(&mut self, is_met: bool, line: &str) {
+        if is_met { self.others.push_str(line) } else { self.unmet.push_str(line) }
+    }
+}
+
+/// Checks the `measures` and `notes` of a single run against the bounds of an experiment's `[hold]` table.
 ///
 /// # Errors
 /// Fails if a bound names an unknown metric or has the wrong unit.
-pub fn hold(bounds: &Hold, measures: &[Measured], notes: &[String]) -> Result<(bool, String)> {
-    let (held, mut report) = hold_each(bounds, &Results::of_one_run(measures, notes))?;
+pub fn hold(bounds: &Hold, measures: &[Measured], notes: &[String]) -> Result<Verdicts> {
+    let mut verdicts = hold_each(bounds, &Results::of_one_run(measures, notes))?;
     for (name, bound) in bounds.iter().filter(|(_, bound)| bound.unit == Unit::Ratio) {
-        report += &format!("bound not checked: the ratio {bound} of {name} needs a sweep or --compare\n");
+        verdicts.others +=
+            &format!("bound not checked: the ratio {bound} of {name} needs a sweep or --compare\n");
     }
-    Ok((held, report))
+    Ok(verdicts)
 }
 
 /// Checks `results` against those of `bounds` that are no ratios.
-fn hold_each(bounds: &Hold, results: &Results) -> Result<(bool, String)> {
-    let mut all = true;
-    let mut report = String::new();
+fn hold_each(bounds: &Hold, results: &Results) -> Result<Verdicts> {
+    let mut verdicts = Verdicts::default();
     for (name, bound) in bounds {
         if latency_of(name) == FAILOVER && results.medians.iter().all(|measured| measured.name != FAILOVER) {
-            all = false;
-            report += &format!(
+            verdicts.unmet += &format!(
                 "{}bound not met: no leader was replaced after a fault, expected {name} {bound}\n",
                 results.prefix
             );
@@ -412,11 +430,10 @@ fn hold_each(bounds: &Hold, results: &Results) -> Result<(bool, String)> {
         let median = find(&results.medians, "[hold]", name)?;
         if bound.unit != Unit::Ratio {
             let (held, line) = results.check(name, &median, bound)?;
-            all &= held;
-            report += &line;
+            verdicts.add(held, &line);
         }
     }
-    Ok((all, report))
+    Ok(verdicts)
 }
 
 /// Returns whether `measured` is within `bound`, or `None` if their units cannot be compared.
@@ -427,8 +444,7 @@ fn is_within(measured: &Measured, bound: &Bound) -> Option<bool> {
     Some((least..=most).contains(&measured.in_unit(unit)?))
 }
 
-/// Checks several sets of metrics against `bounds`, including the bounds on ratios. Returns whether all of
-/// them are met, and a report with one line per bound and set.
+/// Checks several sets of metrics against `bounds`, including the bounds on ratios. Each set gets its own lines.
 ///
 /// `ratio` returns a metric's ratio in hundredths, and `of` describes what that ratio compares.
 ///
@@ -439,23 +455,21 @@ pub fn hold_all(
     sets: impl Iterator<Item = Results>,
     of: &str,
     ratio: impl Fn(&str) -> Option<u64>,
-) -> Result<(bool, String)> {
-    let mut all = true;
-    let mut report = String::new();
+) -> Result<Verdicts> {
+    let mut verdicts = Verdicts::default();
     for results in sets {
-        let (held, set_report) = hold_each(bounds, &results)?;
-        all &= held;
-        report += &set_report;
+        let of_set = hold_each(bounds, &results)?;
+        verdicts.unmet += &of_set.unmet;
+        verdicts.others += &of_set.others;
     }
     for (name, bound) in bounds.iter().filter(|(_, bound)| bound.unit == Unit::Ratio) {
         let ratio = ratio(name);
         let held = ratio.is_some_and(|ratio| bound.holds(ratio));
-        all &= held;
         let verdict = if held { "met" } else { "not met" };
         let ratio = ratio.map_or_else(|| "undefined".to_owned(), |ratio| Unit::Ratio.show(ratio));
-        report.push_str(&format!("bound {verdict}: {name}{of} is {ratio}, expected {bound}\n"));
+        verdicts.add(held, &format!("bound {verdict}: {name}{of} is {ratio}, expected {bound}\n"));
     }
-    Ok((all, report))
+    Ok(verdicts)
 }
 
 /// Finds the metric called `name`. `table` names the experiment table that refers to it, for the error
@@ -536,7 +550,7 @@ mod tests {
         for name in ["failover", "failover longest", "read p99"] {
             let bounds = Hold::from([(name.to_owned(), "..1s".parse().unwrap())]);
             let report = format!("bound not met: {name} is not reached, expected ..1s\n");
-            assert_eq!(hold(&bounds, &all, &[]).unwrap(), (false, report));
+            assert_eq!(hold(&bounds, &all, &[]).unwrap().unmet, report);
         }
     }
 
@@ -547,7 +561,9 @@ mod tests {
             results.medians.push(Measured::new(name, Unit::Decimal, rank(&mut numbers.to_vec(), 50)));
             results.by_run.insert(name.to_owned(), numbers.iter().copied().map(Some).collect());
         }
-        hold_each(&Hold::from([("lost".to_owned(), bound.parse().unwrap())]), &results).unwrap()
+        let verdicts =
+            hold_each(&Hold::from([("lost".to_owned(), bound.parse().unwrap())]), &results).unwrap();
+        (verdicts.held(), verdicts.others + &verdicts.unmet)
     }
 
     #[test]
@@ -574,17 +590,21 @@ mod tests {
     fn bound_must_name_a_known_metric_and_use_its_unit() {
         let all = of(&outcome::parse(LINE).unwrap());
         let claims = |name: &str, bound: &str| Hold::from([(name.to_owned(), bound.parse().unwrap())]);
-        assert!(hold(&claims("last Done", "..1ms"), &all, &[]).unwrap().0);
-        assert!(hold(&claims("last Done", "..2x"), &all, &[]).unwrap().0);
-        let (held, set_report) = hold(&claims("last Done", "..50us"), &all, &[]).unwrap();
-        assert_eq!((held, &*set_report), (false, "bound not met: last Done is 55us, expected ..50us\n"));
+        assert!(hold(&claims("last Done", "..1ms"), &all, &[]).unwrap().held());
+        assert!(hold(&claims("last Done", "..2x"), &all, &[]).unwrap().held());
+        let verdicts = hold(&claims("last Done", "..50us"), &all, &[]).unwrap();
+        assert_eq!(verdicts.unmet, "bound not met: last Done is 55us, expected ..50us\n");
         for (name, bound, is_met) in
             [("hops", "2..3", true), ("hops", "..2.2", false), ("steps", "1.5..", true)]
         {
-            assert_eq!(hold(&claims(name, bound), &all, &[]).unwrap().0, is_met, "{name} within {bound}");
+            assert_eq!(
+                hold(&claims(name, bound), &all, &[]).unwrap().held(),
+                is_met,
+                "{name} within {bound}"
+            );
         }
         let never = [Measured::new("last Done", Unit::Time, UNREACHED)];
-        assert!(!hold(&claims("last Done", "1ms.."), &never, &[]).unwrap().0);
+        assert!(!hold(&claims("last Done", "1ms.."), &never, &[]).unwrap().held());
         let error = hold(&claims("last Don", "..50us"), &all, &[]).unwrap_err().to_string();
         assert!(error.contains("did you mean `last Done`?"), "{error}");
         assert!(

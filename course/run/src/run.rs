@@ -360,6 +360,8 @@ pub fn once(
     };
 
     let failures = Failures::of(&line)?;
+    // An error in the claims must not lose the files of the run.
+    let verdicts = check_claims(request, &outcome, &link_counts, status, &failures);
     let mut is_too_large = false;
     if args.json {
         if *world != WorldKind::Sim {
@@ -385,10 +387,12 @@ pub fn once(
             show::out(&links::tables(&outcome, &link_counts));
         }
         outcome.notes.retain(|note| !failures.include(note));
-        show::out(&results(request, &outcome, status));
+        let has_missed_bound = verdicts.as_ref().is_ok_and(|verdicts| !verdicts.held());
+        show::out(&results(request, &outcome, status, has_missed_bound));
     }
-    // An error in the claims must not lose the files of the run.
-    let held = check_claims(request, &outcome, &link_counts, status, &failures);
+    if let Ok(verdicts) = &verdicts {
+        args.print(&verdicts.others);
+    }
     if !args.json && subject.system_file().is_none() {
         show::out(&next_steps(request, &outcome, status, written));
     }
@@ -416,11 +420,14 @@ pub fn once(
         );
     }
     let drawn = draw_more(&outcome);
+    if let Ok(verdicts) = &verdicts {
+        args.print(&verdicts.unmet);
+    }
     if !args.json {
         show::out(&failures.text());
     }
     drawn?;
-    Ok(if held? { status } else { 1 })
+    Ok(if verdicts?.held() { status } else { 1 })
 }
 
 /// Returns the note for a single run of an experiment that asks for several.
@@ -432,18 +439,18 @@ fn note_on_runs(claims: &Claims) -> Option<String> {
     Some(format!("ignoring measure.runs, because this is a single run; next: add --runs {runs} for a study"))
 }
 
-/// Prints and returns whether a run with the exit status `status` meets the bounds of its experiment.
+/// Checks a run with the exit status `status` against the bounds of its experiment.
 fn check_claims(
     request: &Request,
     outcome: &Outcome,
     link_counts: &LinkCounts,
     status: u8,
     failures: &Failures,
-) -> Result<bool> {
-    let Request { args, claims, .. } = request;
+) -> Result<measures::Verdicts> {
+    let claims = &request.claims;
     // Bounds say nothing about a run that was cut short.
     if status == USAGE_ERROR {
-        return Ok(true);
+        return Ok(measures::Verdicts::default());
     }
     if status == 0 || measures::is_only_unverified(outcome) {
         measures::check_warmup(claims.measure.warmup, outcome)?;
@@ -454,9 +461,7 @@ fn check_claims(
         // A program that has failed may have produced nothing to measure, which is no mistake in the experiment.
         bounds.retain(|name, _| measures::find(&all, "[hold]", name).is_ok());
     }
-    let (held, report) = measures::hold(&bounds, &all, &outcome.notes)?;
-    args.print(&report);
-    Ok(held)
+    measures::hold(&bounds, &all, &outcome.notes)
 }
 
 /// Returns whether the nodes of a lab are ordinary programs, which have no simulation and list no protocol.
@@ -501,9 +506,13 @@ pub fn path(
 }
 
 /// Formats the tables and the verdict of a run.
-fn results(request: &Request, outcome: &Outcome, status: u8) -> String {
+fn results(request: &Request, outcome: &Outcome, status: u8, has_missed_bound: bool) -> String {
     let heading = request.subject.heading();
-    if request.subject.system_file().is_none() {
+    let is_system = request.subject.system_file().is_some();
+    if status == 0 && has_missed_bound {
+        return result::missed_bound_page(&heading, outcome, is_system);
+    }
+    if !is_system {
         return result::page(&heading, outcome, status);
     }
     let mut text = result::system_page(&heading, outcome, status);

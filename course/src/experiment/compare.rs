@@ -64,8 +64,8 @@ impl Row {
     }
 }
 
-/// Prints the comparison, and returns whether the metrics meet all bounds in the experiment's `[hold]` table.
-pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
+/// Prints the comparison, and returns the verdicts on the experiment's bounds. The caller prints the unmet ones.
+pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<measures::Verdicts> {
     let &Study { args, subject, runs, seed, claims, .. } = points.study;
     let both = [&points.all[0], &points.all[1]];
     let all = points.measures();
@@ -84,7 +84,8 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
 
     let results = worlds.iter().zip(both).map(|(world, point)| point.results(format!("{world}: ")));
     let ratio = |name: &str| rows.iter().find(|row| row.name == name).and_then(Row::ratio);
-    let (held, mut bounds_report) = measures::hold_all(&claims.hold, results, "", ratio)?;
+    let verdicts = measures::hold_all(&claims.hold, results, "", ratio)?;
+    let mut bounds_report = verdicts.others.clone();
     for (world, point) in worlds.iter().zip(both).filter(|(_, point)| point.finished() < point.runs()) {
         bounds_report.push_str(&format!("{world}: {} of {} runs finished\n", point.finished(), point.runs()));
     }
@@ -106,7 +107,7 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
             "seed": seed,
             "runs": runs,
             "finished": both.map(Point::finished),
-            "held": held,
+            "held": verdicts.held(),
             "measures": measures,
             "overloaded": both.map(Point::overloaded),
             "notes": notes::json(&notes),
@@ -116,7 +117,7 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<bool> {
     } else {
         show_table_and_chart(worlds, points, &shown, &bounds_report)?;
     }
-    Ok(held)
+    Ok(verdicts)
 }
 
 /// Returns the rows of the metrics in `wanted`, or all but the link counters if it is empty. Fails if a metric is

@@ -45,6 +45,22 @@ fn printed_times_give_exact_latencies_and_no_verdict() {
 }
 
 #[test]
+fn unmet_bound_comes_last() {
+    let script = "echo @value takeover 6; echo @value violations 0";
+    let course = system(&client(script), "hold = { takeover = '..5', violations = '..0' }");
+
+    let single = run(&course, &["--operations", "o.csv"]);
+    let study = run(&course, &["--runs", "2", "--csv", "runs.csv"]);
+
+    single.expect(1, &["seed 7: missed a bound"]);
+    for output in [single, study] {
+        output.expect(1, &["bound met: violations"]);
+        let last_line = output.stdout.lines().last().unwrap();
+        assert!(last_line.contains("bound not met: takeover is 6"), "{}", output.stdout);
+    }
+}
+
+#[test]
 fn run_without_a_bound_says_so() {
     let course = system(&client("echo @value answer 42"), "");
 

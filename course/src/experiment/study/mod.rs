@@ -170,19 +170,29 @@ pub fn run(request: &Request) -> Result<u8> {
     }
 
     let points = Points::new(&study, &rows);
-    let held = match &args.compare {
+    let verdicts = match &args.compare {
         Some(worlds) if points.all.len() == 2 => compare::report(worlds, &points)?,
         _ => points.report()?,
     };
+    let written = write_figures(request, &points, &rows, &performed);
+    args.print(&verdicts.unmet);
+    written?;
+    Ok(if verdicts.held() { points.status() } else { 1 })
+}
+
+/// Writes the requested figures, and prints the paths of the study's files.
+fn write_figures(request: &Request, points: &Points<'_>, rows: &[Row], performed: &Performed) -> Result<()> {
+    let &Request { args, workspace, .. } = request;
+    let flags = &args.study;
     if let Some(path) = &flags.plot {
-        args.print(&format!("{}plot: {}\n", plot::plot(&points, path)?, workspace.shown(path)));
+        args.print(&format!("{}plot: {}\n", plot::plot(points, path)?, workspace.shown(path)));
     }
     if let Some(path) = &flags.cdf {
-        args.print(&format!("{}CDF: {}\n", cdf::plot(&points, path)?, workspace.shown(path)));
+        args.print(&format!("{}CDF: {}\n", cdf::plot(points, path)?, workspace.shown(path)));
     }
     if let Some(path) = &flags.timeline {
-        let mut caption = Vec::from_iter(overload::caption(&points));
-        caption.extend(notes::caption(&notes::of(&points)));
+        let mut caption = Vec::from_iter(overload::caption(points));
+        caption.extend(notes::caption(&notes::of(points)));
         timeline::plot(request, &performed.to_draw, caption, path)?;
     }
     if let Some(path) = &args.points {
@@ -194,7 +204,7 @@ pub fn run(request: &Request) -> Result<u8> {
     if let Some(path) = &flags.csv {
         args.print(&format!("runs: {}\n", workspace.shown(path)));
     }
-    Ok(if held { points.status() } else { 1 })
+    Ok(())
 }
 
 /// Checks that `measure.expected` holds values, and that it is clear which measure they belong to.

@@ -323,12 +323,13 @@ impl<'a> Points<'a> {
         Ok(Some(predicted.name))
     }
 
-    /// Prints one row per parameter combination, and returns whether the metrics meet all bounds in the
-    /// experiment's `[hold]` table.
-    pub fn report(&self) -> Result<bool> {
+    /// Prints one row per parameter combination, and returns the verdicts on the experiment's bounds. The caller
+    /// prints the unmet ones.
+    pub fn report(&self) -> Result<measures::Verdicts> {
         let Study { args, subject, runs, seed, .. } = self.study;
         let shown = self.shown_measures()?;
-        let (held, mut bounds_report) = self.holds()?;
+        let verdicts = self.holds()?;
+        let mut bounds_report = verdicts.others.clone();
         let notes = notes::of(self);
         bounds_report.push_str(&omitted::report(self, shown.iter().map(String::as_str)));
         bounds_report.push_str(&notes::report(&notes));
@@ -336,7 +337,7 @@ impl<'a> Points<'a> {
 
         if args.json {
             let points: Vec<Value> = self.all.iter().map(Point::json).collect();
-            let report = json!({"lab": subject.name(), "seed": seed, "held": held, "points": points, "notes": notes::json(&notes)});
+            let report = json!({"lab": subject.name(), "seed": seed, "held": verdicts.held(), "points": points, "notes": notes::json(&notes)});
             show::out(&format!("{report}\n"));
             eprint!("{bounds_report}");
         } else {
@@ -347,7 +348,7 @@ impl<'a> Points<'a> {
                 subject.label()
             ));
         }
-        Ok(held)
+        Ok(verdicts)
     }
 
     /// Returns the columns of the table: the selected measure, the others in `measure.only`, and the prediction.
@@ -414,9 +415,9 @@ impl<'a> Points<'a> {
         table::text(&rows)
     }
 
-    /// Checks each combination against the bounds in the experiment's `[hold]` table. Returns whether all are met,
-    /// and a report. A ratio bound applies to the largest median divided by the smallest.
-    fn holds(&self) -> Result<(bool, String)> {
+    /// Checks each combination against the bounds in the experiment's `[hold]` table.
+    /// A ratio bound applies to the largest median divided by the smallest.
+    fn holds(&self) -> Result<measures::Verdicts> {
         let results = self.all.iter().map(|point| point.results(self.prefix(point)));
         measures::hold_all(&self.study.claims.hold, results, ", largest to smallest", |name| {
             self.spread_percent(name)

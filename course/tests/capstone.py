@@ -68,6 +68,8 @@ MISTAKES = [
     Mistake("needs-standby", "4-standby-kill", STALLED),
     Mistake("needs-standby", "4-standby-pause", STALLED),
     Mistake("stale-leads", "4-stale", LOST_OR_MOVED),
+    Mistake("copy-in-memory", "4-stale", LOST_OR_MOVED),
+    Mistake("once-led", "4-stale", LOST_OR_MOVED),
     Mistake("divergent-tail", "4-partition", LOST_OR_MOVED),
     Mistake("early-delivery", "4-partition", rf"{LOST_OR_MOVED}|{REPEATED}"),
 ]

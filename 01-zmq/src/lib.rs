@@ -81,3 +81,6 @@ pub fn shell() -> simnet::lab::Shell {
     simnet::lab::Shell::new("01-zmq", "zmq", "Example programs for each of ZeroMQ's messaging patterns")
         .protocol::<middleware::setup::Roles>()
 }
+
+/// A longer timeout is shortened to these 100 years, because adding it to the current time could overflow.
+const MAX_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(100 * 365 * 24 * 3600);

@@ -6,6 +6,7 @@
     reason = "this module runs a real thread with real timeouts"
 )]
 
+use crate::MAX_TIMEOUT;
 use crate::histogram::Latencies;
 use crate::percentile::Percentiles;
 use crate::point::{Point, Value};
@@ -134,7 +135,7 @@ impl Drain {
 
     fn end(&mut self, timeout: Duration) -> Summary {
         let Some(thread) = self.thread.take() else { return Summary::default() };
-        self.inner.close(Instant::now() + timeout);
+        self.inner.close(Instant::now() + timeout.min(MAX_TIMEOUT));
         match self.done.recv_timeout(timeout.saturating_add(GRACE_PERIOD)) {
             Ok(summary) => {
                 let _ = thread.join();
@@ -186,7 +187,7 @@ struct Histograms {
 
 impl Worker {
     fn run(mut self) -> Summary {
-        let mut meters_due = Instant::now() + self.options.interval;
+        let mut meters_due = Instant::now() + self.options.interval.min(MAX_TIMEOUT);
         let deadline = loop {
             // Read the shutdown deadline before polling the queue. Nothing enters the queue once the deadline
             // is set, so an empty queue then means that all points have been handled.
@@ -204,7 +205,7 @@ impl Worker {
             self.handle(events);
             if Instant::now() >= meters_due {
                 self.write_meters();
-                meters_due = Instant::now() + self.options.interval;
+                meters_due = Instant::now() + self.options.interval.min(MAX_TIMEOUT);
             } else if idle {
                 self.flush();
             }

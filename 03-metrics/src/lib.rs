@@ -66,3 +66,6 @@ pub use percentile::Percentiles;
 pub use point::{Point, Value};
 pub use recorder::{Counter, Gauge, Latency, Options, Recorder};
 pub use sink::{Delivered, MemorySink, Sink, SinkError, Taken};
+
+/// A longer timeout is shortened to these 100 years, because adding it to the current time could overflow.
+const MAX_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(100 * 365 * 24 * 3600);

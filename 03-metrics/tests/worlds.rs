@@ -87,6 +87,25 @@ fn mininet_latency_includes_the_delay_of_the_path() {
 }
 
 #[test]
+#[ignore = "needs Mininet and 4 minutes; run: .ci/deep long-partition"]
+fn long_partition_loses_no_message() {
+    // The messages fill the buffers during the partition, so that the subscriber also looks stalled.
+    let experiment = r#"
+        limit = "400s"
+        roles = { subscribers = 1, messages = 700, every = "100ms", size = 20000, file = "run.lp" }
+        faults = [{ fault = "partition", sides = [["pub1"], ["sub1"]], at = "10s", duration = "120s" }]
+    "#;
+    let dir = TempDir::new().unwrap();
+
+    report(&run(&dir, "mininet", experiment), 0);
+
+    let points = stored_points(&dir);
+    assert_eq!(points.len(), 700);
+    let longest_ns = points.iter().map(|point| integer(point, "latency_ns")).max().unwrap();
+    assert!(longest_ns > 100_000_000_000, "the partition delayed a message by only {longest_ns} ns");
+}
+
+#[test]
 fn runs_append_to_the_file() {
     let dir = TempDir::new().unwrap();
     report(&run(&dir, "local", ROLES), 0);

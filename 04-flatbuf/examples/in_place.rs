@@ -29,6 +29,8 @@ async fn main() -> Result<()> {
         tokio::join!(publisher.publish(&plan, now_ns, |_| {}), subscriber.follow(now_ns, print));
     published?;
     received?;
+    // A publisher that exits without this call loses the messages that it has not forwarded yet.
+    publisher.close().await?;
     Ok(())
 }
 

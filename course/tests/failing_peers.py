@@ -99,6 +99,22 @@ class FailingPeers(Case):
         self.network.connect("beta")
         subscriber.expect("sunny")
 
+    def test_long_outage_is_reported_once_and_explains_the_loss(self) -> None:
+        flags = "--timeout 100s --file points.lp"
+        # Without a terminal, the programs draw no progress bar, which would block them while nobody reads it.
+        pipe = ("bash", "-c", 'exec "$0" "$@" 2> >(cat)')
+        publisher = self.start("alpha", f"metrics publish --host alpha -m 750 --every 100ms {flags}", pipe)
+        subscriber = self.start("beta", f"metrics subscribe -p alpha {flags}", pipe).expect("joined")
+
+        self.network.disconnect("beta")
+        self.wait_until(lambda: not self.connections("alpha", "beta") + self.connections("beta", "alpha"), 60)
+        self.network.connect("beta")
+
+        subscriber.expect(f"of 750 messages; a connection to {ADDRESSES['alpha']} was lost")
+        self.assertEqual(publisher.expect("gave up on the host").status(), 0)
+        for program in (publisher, subscriber):
+            self.assertEqual(program.shown.count(b"gave up on the host"), 1, program.shown)
+
     def test_live_peer_may_leave_its_buffers_full(self) -> None:
         flags = "--host alpha -p 7000 --subscribers 1 -i 100000 -l 10000 --interval 10ms --timeout 10m"
         self.start_quietly("alpha", f"flatbuf publish {flags}")

@@ -65,7 +65,8 @@ impl Publisher {
         })
     }
 
-    /// Closes the publisher after all published messages have been sent.
+    /// Closes the publisher after all published messages have been sent, and frees its endpoint. A program that
+    /// exits without this call can lose its last messages.
     ///
     /// # Errors
     /// Fails if that takes longer than the timeout.
@@ -83,7 +84,7 @@ impl Publisher {
     /// # Errors
     /// Fails if too few join within the timeout.
     pub async fn wait_for(&mut self, expected: usize) -> Result<(), PublishError> {
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.patience.min(crate::MAX_TIMEOUT);
         while self.gate.joined() < expected {
             let Ok(received) = timeout_at(deadline, self.socket.recv()).await else {
                 let joined = self.gate.joined();

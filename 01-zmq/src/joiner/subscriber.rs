@@ -4,7 +4,7 @@ use super::gate::{JOIN, is_welcome};
 use crate::attach;
 use crate::endpoint::EndpointError;
 use crate::envelope::Frames;
-use crate::relay::outbound;
+use crate::relay::{dead_host_note, outbound};
 use std::collections::VecDeque;
 use std::time::Duration;
 use thiserror::Error;
@@ -27,14 +27,17 @@ pub enum SubscribeError {
         patience: Duration,
     },
     /// No message arrived within this timeout.
-    #[error("nothing was published within {0:?}; is the publisher waiting for other subscribers?")]
+    #[error(
+        "nothing was published within {0:?}; {advice}",
+        advice = dead_host_note().as_deref().unwrap_or("is the publisher waiting for other subscribers?")
+    )]
     Silent(Duration),
     /// The socket failed.
     #[error("could not receive: {0}")]
     Broken(#[from] ZmqError),
 }
 
-/// A subscriber whose subscriptions the publisher has confirmed.
+/// A subscriber whose subscriptions the publisher has confirmed. Dropping it closes its connection.
 pub struct Subscriber {
     socket: SubSocket,
     /// The application messages that arrived before the publisher confirmed the subscriptions, oldest first.
@@ -70,6 +73,7 @@ impl Subscriber {
         topics: &[String],
         timeout: Duration,
     ) -> Result<Self, SubscribeError> {
+        let timeout = timeout.min(crate::MAX_TIMEOUT);
         let number: String = PeerIdentity::new().iter().map(|byte| format!("{byte:02x}")).collect();
         let join_topic = format!("{JOIN}{number}");
         let mut early = VecDeque::new();

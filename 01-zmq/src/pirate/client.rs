@@ -42,7 +42,7 @@ pub enum Event {
     Ignored(Verdict),
 }
 
-/// A client that tolerates crashes and restarts of its server.
+/// A client that tolerates crashes and restarts of its server. Dropping it closes its connection.
 pub struct Client {
     endpoint: String,
     timeout: Duration,
@@ -62,6 +62,7 @@ impl Client {
     pub fn new(endpoint: &str, timeout: Duration, tries: u32) -> Result<Self, GaveUp> {
         let named =
             endpoint::endpoint(endpoint, None).map_err(|error| GaveUp::NoEndpoint(error.to_string()))?;
+        let timeout = timeout.min(crate::MAX_TIMEOUT);
         Ok(Client { endpoint: named, timeout, tries, last: 0, socket: None })
     }
 

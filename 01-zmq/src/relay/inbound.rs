@@ -148,6 +148,10 @@ impl Inbound {
     /// # Errors
     /// Fails if that takes longer than `bound`.
     pub async fn finish(mut self, bound: Duration) -> Result<(), Lingering> {
+        self.forward_rest(bound).await
+    }
+
+    async fn forward_rest(&mut self, bound: Duration) -> Result<(), Lingering> {
         self.closing.send_replace(true);
         match timeout(bound, &mut self.task).await {
             Ok(_) => Ok(()),
@@ -160,17 +164,25 @@ impl Inbound {
     /// subscribers would lose their unread messages.
     ///
     /// # Errors
-    /// Fails if that takes longer than `bound`.
-    pub async fn finish_publisher(self, mut socket: XPubSocket, bound: Duration) -> Result<(), Lingering> {
+    /// Fails if that takes longer than `bound`. The relay is closed nevertheless.
+    pub async fn finish_publisher(
+        mut self,
+        mut socket: XPubSocket,
+        bound: Duration,
+    ) -> Result<(), Lingering> {
         let receiving = async {
             loop {
                 let _ = socket.recv().await;
             }
         };
-        tokio::select! {
-            finished = self.finish(bound) => finished,
+        let finished = tokio::select! {
+            finished = self.forward_rest(bound) => finished,
             never = receiving => never,
+        };
+        if finished.is_err() {
+            self.close().await;
         }
+        finished
     }
 }
 

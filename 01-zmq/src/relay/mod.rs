@@ -19,6 +19,8 @@
 //! The socket receives only whole messages, so a peer that stops in the middle of one looks like any other that
 //! disconnects. A relay closes the connection to a [dead host](simnet::local::dead_host) within 60 s, or about
 //! 6 minutes if that host had already stopped reading. Outside Linux, this holds only while no data is unacknowledged.
+//! The relay then prints one line. An outage of more than 20 s can have the same effect, except in a lab's node that an
+//! experiment has started, whose relays wait for an unreachable or stalled peer.
 //!
 //! # Shutdown
 //! When a program exits, sent messages may still be in the relay, which waits until they are written to the
@@ -26,6 +28,7 @@
 //! bytes, the operating system would reset it and discard the data that the peer has not read yet.
 
 mod assembler;
+mod dead_hosts;
 pub mod inbound;
 pub mod lengths;
 pub mod outbound;
@@ -35,11 +38,14 @@ mod watched;
 pub mod wire;
 
 pub use crate::deprecated::relay::*;
+#[doc(hidden)]
+pub use dead_hosts::dead_host_note;
 pub use inbound::Inbound;
 pub use outbound::Outbound;
 
 use assembler::Assembler;
 use lengths::{GateError, Lengths};
+use simnet::local::is_experiment_node;
 use simnet::local::zmtp::Reader;
 use std::future::pending;
 use std::io::{self, Write};
@@ -115,7 +121,8 @@ impl Default for Rules {
             sent_away: Arc::new(|why| {
                 let _ = writeln!(io::stderr(), "disconnected a peer: {why}");
             }),
-            stalled: Some(Duration::from_secs(5)),
+            // A partition looks like a stalled peer once the buffers are full.
+            stalled: if is_experiment_node() { None } else { Some(Duration::from_secs(5)) },
             repeats: false,
             shares_panics: false,
             visits: Arc::default(),

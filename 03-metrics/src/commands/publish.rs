@@ -133,9 +133,9 @@ async fn publish_all(arguments: &Arguments) -> Result<ExitCode> {
     let complete = recorders.finish(&mut stop).await?;
     published?;
     if done < subscribers && ran_to_end {
-        bail!(
-            "only {done} of {subscribers} subscribers finished within {timeout:?}; next: check that the others are running"
-        );
+        let advice = zmq::relay::dead_host_note()
+            .unwrap_or_else(|| "next: check that the others are running".to_string());
+        bail!("only {done} of {subscribers} subscribers finished within {timeout:?}; {advice}");
     }
     Ok(stop.status(status_of(complete)))
 }

@@ -21,6 +21,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use zmq::endpoint;
 use zmq::joiner::subscriber::Subscriber;
+use zmq::relay::dead_host_note;
 
 /// The base name of the default spool file, which buffers lines for the database.
 const PROGRAM: &str = "subscribe";
@@ -31,6 +32,8 @@ const MAX_TOPIC_CHARS: usize = 100;
 /// The timeout of the final clock offset measurement after an aborted run. It is short because the publisher
 /// may have exited.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout for reaching the time service again after an outage.
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The arguments of `metrics subscribe`.
 #[derive(Args)]
@@ -76,6 +79,29 @@ struct MessageCounts {
     /// Messages whose send time is 0, so that their latency cannot be computed.
     unstamped: u64,
     latencies: LatencySummary,
+    /// The number of the first message that arrived. The publisher counts from 1.
+    first_number: Option<u64>,
+}
+
+impl MessageCounts {
+    /// Fails unless all `sent` messages have arrived.
+    fn check_complete(&self, sent: u64) -> Result<()> {
+        let received = self.topics.values().sum::<u64>() + self.unstamped;
+        if received == sent {
+            return Ok(());
+        }
+        let has_gap =
+            self.first_number.is_some_and(|first| first.saturating_add(received + self.unparsable) <= sent);
+        let note = dead_host_note();
+        let cause = match &note {
+            Some(note) => note,
+            None if has_gap => {
+                "some were lost after the first had arrived; next: look for a closed connection in the publisher's output"
+            }
+            None => "next: check that the publisher's --subscribers includes this subscriber",
+        };
+        bail!("received {received} of {sent} messages; {cause}")
+    }
 }
 
 async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
@@ -114,7 +140,7 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     let saw_end_marker = matches!(ended, Ok(Some(_)));
     let final_timeout = if saw_end_marker { Duration::MAX } else { ABORT_TIMEOUT };
     let after = tokio::select! {
-        after = timeout(final_timeout, estimate_after_run(asker, arguments.exchanges as usize)) => after.ok(),
+        after = timeout(final_timeout, estimate_after_run(asker, &clock, arguments.exchanges as usize)) => after.ok(),
         () = stop.requested(), if saw_end_marker => None,
     };
 
@@ -146,14 +172,11 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
 
     let complete = recorders.finish(&mut stop).await?;
     let Some(sent) = ended? else { return Ok(stop.status(status_of(complete))) };
+    if arguments.topics.is_empty() {
+        counts.check_complete(sent)?;
+    }
     if let Some(Err(error)) = after {
         return Err(error.into());
-    }
-    let received: u64 = counts.topics.values().sum::<u64>() + counts.unstamped;
-    if arguments.topics.is_empty() && received != sent {
-        bail!(
-            "received {received} of {sent} messages; next: check that the publisher's --subscribers includes this subscriber"
-        );
     }
     Ok(stop.status(status_of(complete)))
 }
@@ -188,6 +211,7 @@ async fn receive(
             return Ok(sample.number);
         }
         bar.inc(1);
+        counts.first_number.get_or_insert(sample.number);
         if sample.sent_ns == 0 {
             counts.unstamped += 1;
             continue;
@@ -201,7 +225,11 @@ async fn receive(
 
 /// Estimates the clock offset again after the run, and then notifies the publisher's time server that this
 /// subscriber has finished, so that the publisher can exit.
-async fn estimate_after_run(mut asker: Asker, exchanges: usize) -> Result<Answer, ClockError> {
+async fn estimate_after_run(mut asker: Asker, clock: &str, exchanges: usize) -> Result<Answer, ClockError> {
+    // Unlike the subscriber's socket, this one does not reconnect by itself after an outage.
+    if dead_host_note().is_some() {
+        asker = Asker::connect(clock, RECONNECT_TIMEOUT).await?;
+    }
     let answer = asker.ask(exchanges).await?;
     asker.done().await?;
     Ok(answer)

@@ -5,9 +5,12 @@
 use super::address::Address;
 use super::basic_auth;
 use super::response::{Body, Head, NotHttp, head};
+use crate::MAX_TIMEOUT;
+use crate::drain::lock;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::{Shutdown, TcpStream, ToSocketAddrs};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use thiserror::Error;
 
@@ -63,15 +66,37 @@ pub struct Answer {
 #[derive(Debug)]
 pub struct Connection {
     address: Address,
-    stream: Option<TcpStream>,
+    stream: Option<Arc<TcpStream>>,
     /// Whether the server has asked for [basic authentication](basic_auth).
     wants_password: AtomicBool,
+    /// The stream that was opened last, for an [`Interrupter`].
+    latest_stream: Arc<Mutex<Weak<TcpStream>>>,
+}
+
+/// Dropping this value ends the request that another thread is making on a [`Connection`].
+pub(super) struct Interrupter(Arc<Mutex<Weak<TcpStream>>>);
+
+impl Drop for Interrupter {
+    fn drop(&mut self) {
+        if let Some(stream) = lock(&self.0).upgrade() {
+            let _ = stream.shutdown(Shutdown::Both);
+        }
+    }
 }
 
 impl Connection {
     /// Creates a client for `address`. It does not connect until the first request.
     pub fn new(address: Address) -> Self {
-        Connection { address, stream: None, wants_password: AtomicBool::new(false) }
+        Connection {
+            address,
+            stream: None,
+            wants_password: AtomicBool::new(false),
+            latest_stream: Arc::default(),
+        }
+    }
+
+    pub(super) fn interrupter(&self) -> Interrupter {
+        Interrupter(self.latest_stream.clone())
     }
 
     /// Returns whether the server has asked for a user and a password.
@@ -87,7 +112,7 @@ impl Connection {
     /// # Errors
     /// Fails if there is no valid response. The next request then opens a new connection.
     pub fn ask(&mut self, request: &[u8], timeout: Duration) -> Result<Answer, NoAnswer> {
-        let until = Instant::now() + timeout;
+        let until = Instant::now() + timeout.min(MAX_TIMEOUT);
         let stream = match self.stream.take() {
             Some(stream) => stream,
             None => self.connect(until, timeout)?,
@@ -129,7 +154,7 @@ impl Connection {
         timeout: Duration,
         each: &mut dyn FnMut(&[u8]),
     ) -> Result<Head, NoAnswer> {
-        let until = Instant::now() + timeout;
+        let until = Instant::now() + timeout.min(MAX_TIMEOUT);
         let mut exchange = Exchange::new(self.connect(until, timeout)?, until);
         let (head, _) = self.request(&mut exchange, request, timeout)?;
         if head.status != 200 {
@@ -163,7 +188,7 @@ impl Connection {
     /// Reconnects within `timeout`, and returns whether that succeeded. Success suggests that the server only
     /// closed an idle connection, and failure that it crashed.
     pub fn again(&mut self, timeout: Duration) -> bool {
-        self.stream = self.connect(Instant::now() + timeout, timeout).ok();
+        self.stream = self.connect(Instant::now() + timeout.min(MAX_TIMEOUT), timeout).ok();
         self.stream.is_some()
     }
 
@@ -171,7 +196,7 @@ impl Connection {
         self.address.authority()
     }
 
-    fn connect(&self, until: Instant, timeout: Duration) -> Result<TcpStream, NoAnswer> {
+    fn connect(&self, until: Instant, timeout: Duration) -> Result<Arc<TcpStream>, NoAnswer> {
         let Address { host, port, .. } = &self.address;
         let no_host = |why| NoAnswer::NoHost(host.clone(), why);
         let mut last_error = no_host(ErrorKind::NotFound.into());
@@ -179,6 +204,8 @@ impl Connection {
             match TcpStream::connect_timeout(&at, time_left(until)) {
                 Ok(stream) => {
                     let _ = stream.set_nodelay(true);
+                    let stream = Arc::new(stream);
+                    *lock(&self.latest_stream) = Arc::downgrade(&stream);
                     return Ok(stream);
                 }
                 Err(why) => last_error = self.failed(why, timeout),
@@ -290,7 +317,7 @@ fn time_left(until: Instant) -> Duration {
 
 /// One request and its response, which must complete before `until`.
 struct Exchange {
-    stream: TcpStream,
+    stream: Arc<TcpStream>,
     /// Response bytes that have been received but not yet consumed.
     bytes: Vec<u8>,
     until: Instant,
@@ -308,14 +335,14 @@ fn unless_closed(result: io::Result<()>) -> io::Result<()> {
 }
 
 impl Exchange {
-    fn new(stream: TcpStream, until: Instant) -> Self {
+    fn new(stream: Arc<TcpStream>, until: Instant) -> Self {
         Exchange { stream, bytes: Vec::new(), until, secret: None }
     }
 
     fn send(&mut self, mut request: &[u8]) -> io::Result<()> {
         while !request.is_empty() {
             unless_closed(self.stream.set_write_timeout(Some(time_left(self.until))))?;
-            match self.stream.write(request) {
+            match self.stream.as_ref().write(request) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(sent) => request = &request[sent..],
                 Err(why) if why.kind() == ErrorKind::Interrupted => {}
@@ -333,7 +360,7 @@ impl Exchange {
                 return Err(ErrorKind::TimedOut.into());
             }
             unless_closed(self.stream.set_read_timeout(Some(time_left(self.until))))?;
-            match self.stream.read(&mut buffer) {
+            match self.stream.as_ref().read(&mut buffer) {
                 Ok(length) => {
                     self.bytes.extend_from_slice(&buffer[..length]);
                     return Ok(length);

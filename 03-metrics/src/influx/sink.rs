@@ -10,13 +10,14 @@
 use super::address::Target;
 use super::advice;
 use super::backslashes::ChangedNames;
-use super::connection::{Connection, NoAnswer};
+use super::connection::{Connection, Interrupter, NoAnswer};
 use super::delivery::{Answered, Batch, Bounds, Delivery, Step};
 use super::request;
 use super::retention::expired_count;
 use super::spool::{MOST_BYTES, Spool};
 use super::upload::Upload;
 use super::verdict::{Verdict, verdict};
+use crate::MAX_TIMEOUT;
 use crate::clock::wall;
 use crate::drain::lock;
 use crate::file::lines_of;
@@ -29,7 +30,7 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -183,6 +184,7 @@ struct SharedInner {
     state: Mutex<State>,
     /// Wakes the sender thread when there are new lines or a shutdown deadline.
     changed: Condvar,
+    _interrupter: Interrupter,
 }
 
 impl Shared {
@@ -258,10 +260,20 @@ impl InfluxSink {
             shutdown_deadline: None,
         };
 
-        let shared = Shared(Arc::new(SharedInner { state: Mutex::new(state), changed: Condvar::new() }));
-        let (running, done) = channel::<()>();
         let connection = Connection::new(target.address.clone());
-        let sender = Sender { shared: shared.clone(), connection, target, options, started: Instant::now() };
+        let shared = Shared(Arc::new(SharedInner {
+            state: Mutex::new(state),
+            changed: Condvar::new(),
+            _interrupter: connection.interrupter(),
+        }));
+        let (running, done) = channel::<()>();
+        let sender = Sender {
+            shared: Arc::downgrade(&shared.0),
+            connection,
+            target,
+            options,
+            started: Instant::now(),
+        };
         let thread = std::thread::spawn(move || {
             // Dropping this sender signals that the thread has ended, even after a panic.
             let _running = running;
@@ -382,14 +394,14 @@ impl Sink for InfluxSink {
 impl InfluxSink {
     fn end(&mut self, timeout: Duration) {
         let Some(thread) = self.thread.take() else { return };
-        let deadline = Instant::now() + timeout;
+        let deadline = Instant::now() + timeout.min(MAX_TIMEOUT);
         // Keep the shutdown deadline if `Watch::hurry` has already set one.
         self.shared.lock().shutdown_deadline.get_or_insert(deadline);
         self.shared.wake_sender();
 
         let ended = self.done.recv_timeout(timeout.saturating_add(GRACE_PERIOD));
         if ended == Err(RecvTimeoutError::Timeout) {
-            // The thread is blocked in a request. It is detached, and ends when the program exits.
+            // The thread is blocked in a request. It is detached, and dropping the sink interrupts it.
             return;
         }
         if let Err(panic) = thread.join()
@@ -417,7 +429,8 @@ struct SendOutcome {
 
 /// The state of the background thread that sends batches.
 struct Sender {
-    shared: Shared,
+    /// The reference is weak, so that a blocked request does not keep the spool locked after the sink is dropped.
+    shared: Weak<SharedInner>,
     connection: Connection,
     target: Target,
     options: InfluxOptions,
@@ -425,6 +438,10 @@ struct Sender {
 }
 
 impl Sender {
+    fn shared(&self) -> Option<Shared> {
+        self.shared.upgrade().map(Shared)
+    }
+
     fn now_us(&self) -> u64 {
         u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
@@ -438,7 +455,8 @@ impl Sender {
 
             let SendOutcome { verdict, message, too_old } = self.send(&lines);
             let now_us = self.now_us();
-            let mut state = self.shared.lock();
+            let Some(shared) = self.shared() else { return };
+            let mut state = shared.lock();
             match too_old {
                 Some(count) if count <= batch.lines => {
                     state.partially_written(now_us, batch, &lines, count, &message.unwrap_or_default());
@@ -450,7 +468,7 @@ impl Sender {
 
     /// Blocks until a batch is ready. Returns `None` when the sender should stop.
     fn next_batch(&mut self) -> Option<(Batch, Vec<u8>)> {
-        let shared = self.shared.clone();
+        let mut shared = self.shared()?;
         let mut state = shared.lock();
         loop {
             if state.has_file_error {
@@ -461,7 +479,9 @@ impl Sender {
             // the server has crashed and lost them.
             if self.connection.broke() {
                 drop(state);
+                drop(shared);
                 let reconnected = self.connection.again(self.timeout());
+                shared = self.shared()?;
                 state = shared.lock();
                 let now_us = self.now_us();
                 if reconnected {
@@ -511,7 +531,11 @@ impl Sender {
 
     /// Returns the timeout for the next request, which is shortened during shutdown.
     fn timeout(&self) -> Duration {
-        self.shared.lock().limit_to_deadline(self.options.patience).max(Duration::from_millis(10))
+        let timeout = match self.shared() {
+            Some(shared) => shared.lock().limit_to_deadline(self.options.patience),
+            None => Duration::ZERO,
+        };
+        timeout.max(Duration::from_millis(10))
     }
 
     /// Sends one batch, and classifies the response.

@@ -11,7 +11,7 @@ use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
 use thiserror::Error;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{sleep, timeout, timeout_at};
 use zeromq::{Socket, SocketRecv, SocketSend, XPubSocket, ZmqError, ZmqMessage};
 use zmq::endpoint::EndpointError;
 
@@ -66,6 +66,9 @@ pub struct Plan {
 /// Unlike PUB, an XPUB socket reports subscriptions and writes each message before `send` returns, so it
 /// drops nothing. Subscribers connect through a [`Proxy`], which stops forwarding when the publisher is
 /// dropped. Call [`Publisher::close`] to wait until everything has been forwarded.
+///
+/// One subscriber that does not read blocks all others once its buffers are full. If its host has vanished, that lasts
+/// until the timeout, or until the [relay](zmq::relay) gives up on that host after about 45 s.
 pub struct Publisher {
     socket: XPubSocket,
     proxy: Proxy,
@@ -101,7 +104,8 @@ impl Publisher {
     /// # Errors
     /// [`PublishError::Missing`] if the timeout expires first.
     pub async fn wait_for(&mut self, expected: usize) -> Result<(), PublishError> {
-        let deadline = Instant::now() + self.max_wait;
+        // Unlike an addition to the current time, this cannot overflow.
+        let deadline = sleep(self.max_wait).deadline();
         while self.subscriptions < expected {
             let received = tokio::select! {
                 biased;

@@ -24,7 +24,10 @@ pub enum SubscribeError {
     Attach(#[from] EndpointError),
     /// No message arrived within this timeout.
     #[error(
-        "no message arrived within {0:?}; next: check whether the publisher has exited or is waiting for more subscribers"
+        "no message arrived within {0:?}; {advice}",
+        advice = zmq::relay::dead_host_note()
+            .as_deref()
+            .unwrap_or("next: check whether the publisher has exited or is waiting for more subscribers")
     )]
     Silent(Duration),
     /// The publisher was disconnected, because it violated ZeroMQ's wire protocol (ZMTP) or announced a frame
@@ -75,7 +78,7 @@ pub enum Told<'a> {
     Refused(Refusal),
 }
 
-/// Receives every message of one publisher on a SUB socket.
+/// Receives every message of one publisher on a SUB socket. Dropping it closes its connection.
 pub struct Subscriber {
     socket: SubSocket,
     proxy: Proxy,

@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::task::coop::unconstrained;
-use tokio::task::{JoinHandle, yield_now};
+use tokio::task::{JoinHandle, JoinSet, yield_now};
 use tokio::time::{Instant, sleep};
 
 /// The packet size, in bytes, that ZeroMQ assumes when it computes the size of a window.
@@ -171,7 +171,8 @@ impl Group {
         };
 
         let (counter, transmitted) = watch::channel(Transmitted::default());
-        let opened = socket::open_counting(role, interface, endpoint.group, NETWORK, counter);
+        let mut socket_tasks = JoinSet::new();
+        let opened = socket::open_in(&mut socket_tasks, role, interface, endpoint.group, NETWORK, counter);
         let (gateway, requests, ignored_datagrams) =
             opened.with_context(|| format!("{endpoint} cannot be opened"))?;
 
@@ -199,8 +200,11 @@ impl Group {
         };
         let (keep_running, dropped) = oneshot::channel();
         let stop = async { _ = dropped.await };
-        let task =
-            tokio::spawn(async move { run_standalone(&cluster, standalone, gateway, notify, stop).await });
+        let task = tokio::spawn(async move {
+            let ended = run_standalone(&cluster, standalone, gateway, notify, stop).await;
+            socket_tasks.shutdown().await;
+            ended
+        });
 
         Ok(Group {
             session,
@@ -270,6 +274,8 @@ impl Group {
     /// Sends the queued messages, repairs losses for another `linger`, and announces the end of the session. Send
     /// nothing afterward. A source never learns what has arrived, so only `linger` protects its last messages.
     ///
+    /// It waits for no receiver, so the queue takes only as long as the rate requires. Call [`stop`](Self::stop) next.
+    ///
     /// # Errors
     /// Fails like [`flush`](Self::flush).
     pub async fn finish(&mut self, linger: Duration) -> Result<(), GroupError> {
@@ -309,7 +315,7 @@ impl Group {
         }
     }
 
-    /// Stops the node at once, and returns its counters.
+    /// Stops the node at once, closes its sockets, and returns its counters.
     ///
     /// # Errors
     /// Fails if the node had already failed.

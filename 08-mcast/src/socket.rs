@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 
 /// The size of the receive buffer, which holds any UDP datagram.
 const MAX_DATAGRAM: usize = 65_536;
@@ -88,6 +89,21 @@ pub fn open_counting(
     network: NodeId,
     transmitted: watch::Sender<Transmitted>,
 ) -> io::Result<(Gateway<Packet>, mpsc::Sender<Packet>, Arc<AtomicU64>)> {
+    let mut tasks = JoinSet::new();
+    let opened = open_in(&mut tasks, role, interface, group, network, transmitted);
+    tasks.detach_all();
+    opened
+}
+
+/// Like [`open_counting`], and adds the task that owns the receiving socket to `tasks`.
+pub(crate) fn open_in(
+    tasks: &mut JoinSet<()>,
+    role: Role,
+    interface: Ipv4Addr,
+    group: SocketAddrV4,
+    network: NodeId,
+    transmitted: watch::Sender<Transmitted>,
+) -> io::Result<(Gateway<Packet>, mpsc::Sender<Packet>, Arc<AtomicU64>)> {
     let sender = udp(SocketAddrV4::new(interface, 0))?;
     sender.set_multicast_if_v4(&interface)?;
     sender.set_multicast_loop_v4(true)?;
@@ -119,7 +135,7 @@ pub fn open_counting(
     });
 
     let refused = Arc::new(AtomicU64::new(0));
-    tokio::spawn(receive_packets(listener, port, sources, requests.clone(), refused.clone()));
+    tasks.spawn(receive_packets(listener, port, sources, requests.clone(), refused.clone()));
     Ok((gateway, requests, refused))
 }
 

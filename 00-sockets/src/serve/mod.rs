@@ -16,6 +16,7 @@
 )]
 
 pub mod asynchronous;
+mod finish;
 pub mod iterative;
 pub mod poll;
 pub mod session;
@@ -85,7 +86,7 @@ pub struct Settings {
     /// The maximum payload of a frame, in bytes. The default is 1024.
     pub longest_frame: usize,
     /// The idle timeout: a connection is closed if no bytes can be read or written for this long. The default
-    /// is 30 seconds.
+    /// is 30 seconds, and [`serve`] limits it to 24 days.
     pub patience: Duration,
 }
 
@@ -212,16 +213,21 @@ pub fn listen(address: SocketAddr, backlog: i32) -> io::Result<TcpListener> {
     // solution: end
 }
 
+/// The longest timeout that `poll(2)` accepts on every system, rounded down to whole days.
+const MAX_IDLE_TIMEOUT: Duration = Duration::from_secs(24 * 24 * 3600);
+
 /// Serves connections with the concurrency model `model`, until the shutdown flag `house.stop` is set.
 ///
 /// # Errors
 /// Fails if the listener becomes unusable.
 pub fn serve(model: Model, listener: TcpListener, house: &House) -> io::Result<()> {
+    let mut house = house.clone();
+    house.settings.patience = house.settings.patience.min(MAX_IDLE_TIMEOUT);
     match model {
-        Model::Iterative => iterative::serve(&listener, house),
-        Model::Threads => threads::serve(&listener, house),
-        Model::Poll => poll::serve(&listener, house),
-        Model::Async => asynchronous::serve(listener, house),
+        Model::Iterative => iterative::serve(&listener, &house),
+        Model::Threads => threads::serve(&listener, &house),
+        Model::Poll => poll::serve(&listener, &house),
+        Model::Async => asynchronous::serve(listener, &house),
     }
 }
 
@@ -274,11 +280,13 @@ fn not_accepted(error: io::Error, house: &House) -> io::Result<Duration> {
     }
 }
 
-/// A server on a background thread, for tests and benchmarks. Dropping it stops the server.
+/// A server on a background thread, for tests and benchmarks. Dropping it stops the server, and
+/// [`finish`](Self::finish) first lets it serve its clients to the end.
 pub struct Running {
     /// The address that the server listens on.
     pub address: SocketAddr,
     stop: Arc<AtomicBool>,
+    connections: Arc<finish::OpenConnections>,
     thread: Option<JoinHandle<io::Result<()>>>,
 }
 
@@ -296,11 +304,12 @@ impl Running {
     ///
     /// # Errors
     /// Fails if the listener's address cannot be read.
-    pub fn on(listener: TcpListener, model: Model, house: House) -> io::Result<Self> {
+    pub fn on(listener: TcpListener, model: Model, mut house: House) -> io::Result<Self> {
         let address = listener.local_addr()?;
         let stop = Arc::clone(&house.stop);
+        let connections = finish::OpenConnections::count_for(&mut house);
         let thread = std::thread::spawn(move || serve(model, listener, &house));
-        Ok(Running { address, stop, thread: Some(thread) })
+        Ok(Running { address, stop, connections, thread: Some(thread) })
     }
 }
 
@@ -309,7 +318,8 @@ impl Drop for Running {
         self.stop.store(true, Ordering::SeqCst);
         // Connect once to wake a server that is blocked in `accept`, so that it sees the shutdown flag.
         drop(TcpStream::connect(self.address));
-        let ended = self.thread.take().and_then(|thread| thread.join().ok());
+        let Some(thread) = self.thread.take() else { return };
+        let ended = thread.join().ok();
         if !matches!(ended, Some(Ok(()))) && !std::thread::panicking() {
             panic!("the server at {} did not shut down cleanly: {ended:?}", self.address);
         }

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout};
 
 /// The name of this lab's directory, which identifies the lab in recorded traces.
@@ -36,6 +36,13 @@ const JOIN_REQUEST_TIMEOUTS: u32 = 15;
 
 /// How long a restarted first node waits for its former contacts, which may all be gone.
 const REJOIN_WAIT: Duration = Duration::from_secs(2);
+
+/// How long a node that has stopped may take to send its queued datagrams.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The range into which the durations of [`Settings`] are moved, because the protocol multiplies and divides them.
+const MIN_SETTING: Duration = Duration::from_millis(1);
+const MAX_SETTING: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
 /// The number of joins that a receiver of [`Dht::joins`] may leave unread.
 const MAX_UNREAD_JOINS: usize = 256;
@@ -53,7 +60,7 @@ pub struct Plan {
     pub traces: Option<PathBuf>,
     /// The random seed, which determines the node's id and all its random choices.
     pub seed: u64,
-    /// The protocol parameters, such as k and α.
+    /// The protocol parameters, such as k and α. Each duration counts as at least 1 ms and at most 100 years.
     pub settings: Settings,
     /// Whether to print every message to stderr.
     pub debug: bool,
@@ -83,7 +90,10 @@ impl Plan {
     /// same cluster.
     pub fn cluster(&self) -> Cluster<Node> {
         let seeds: Vec<Address> = self.seeds.iter().map(|seed| Address::from(*seed)).collect();
-        let settings = Settings { secret: self.seed, ..self.settings };
+        let mut settings = Settings { secret: self.seed, ..self.settings };
+        for duration in [&mut settings.patience, &mut settings.refresh, &mut settings.lifetime] {
+            *duration = (*duration).clamp(MIN_SETTING, MAX_SETTING);
+        }
         let id = Id::of([b"node".as_slice(), &self.seed.to_be_bytes()].concat());
         let peer =
             if self.is_client { Peer::client(seeds, settings) } else { Peer::new(id, seeds, settings) };
@@ -102,7 +112,7 @@ pub(super) struct Done {
     pub steps: Vec<Step>,
 }
 
-/// A handle to a running node. Dropping it stops the node.
+/// A handle to a running node. Dropping it stops the node in the background, and [`stop`](Self::stop) waits for that.
 #[derive(Debug)]
 pub struct Dht {
     address: SocketAddr,
@@ -160,6 +170,7 @@ impl Dht {
         let (replies, answers) = mpsc::unbounded_channel();
         let traffic = Arc::new(Traffic::default());
         let joins = broadcast::Sender::new(MAX_UNREAD_JOINS);
+        let mut socket_tasks = JoinSet::new();
         let (gateway, requests) = gateway::open_reporting_joins(
             socket.into(),
             NodeId(1),
@@ -167,6 +178,7 @@ impl Dht {
             traffic.clone(),
             plan.debug,
             joins.clone(),
+            &mut socket_tasks,
         );
 
         let standalone = Standalone {
@@ -189,6 +201,7 @@ impl Dht {
             };
             let until = async { _ = stopped.await };
             let ended = run_standalone(&cluster, standalone, gateway, on_notification, until).await;
+            close_socket(socket_tasks).await;
             ended.map(drop).map_err(|error| error.to_string())
         });
 
@@ -254,6 +267,9 @@ impl Dht {
     /// Publishes a value, and returns the number of nodes that stored it. This node republishes the value
     /// before it expires, for as long as the node runs.
     ///
+    /// Values have no versions, so a republished value replaces a newer one that another node has put. A node with a data
+    /// directory also republishes soon after each restart. Give each key a single publisher.
+    ///
     /// It first waits until the node has joined, for at most 15 s with the default settings.
     ///
     /// # Errors
@@ -318,6 +334,8 @@ impl Dht {
 
     /// Saves the node's closest contacts and stops it. Its values are already on disk.
     ///
+    /// The node sends its queued datagrams for at most 1 s. Its address and its directory are free when this returns.
+    ///
     /// # Errors
     /// Returns the node's error if it had already failed.
     pub async fn stop(mut self) -> anyhow::Result<()> {
@@ -375,6 +393,13 @@ impl Dht {
             Err(error) => error.context("the node has stopped"),
         }
     }
+}
+
+/// Waits until the gateway's tasks have sent their last datagrams and released the socket.
+async fn close_socket(mut tasks: JoinSet<()>) {
+    let sent = async { while tasks.join_next().await.is_some() {} };
+    let _ = timeout(FLUSH_TIMEOUT, sent).await;
+    tasks.shutdown().await;
 }
 
 /// Returns whether `seed` leads to the socket that is bound to `own`.

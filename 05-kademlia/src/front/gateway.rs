@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::sync::{broadcast, mpsc};
+use tokio::task::JoinSet;
 
 /// The size of the receive buffer. It holds any UDP datagram, because nodes of the Python package `kademlia`
 /// do not limit the size of their replies.
@@ -47,10 +48,15 @@ pub fn open(
     traffic: Arc<Traffic>,
     debug: bool,
 ) -> (Gateway<Message>, mpsc::Sender<Message>) {
-    open_reporting_joins(socket, outside, answers, traffic, debug, broadcast::Sender::new(1))
+    let mut tasks = JoinSet::new();
+    let opened =
+        open_reporting_joins(socket, outside, answers, traffic, debug, broadcast::Sender::new(1), &mut tasks);
+    tasks.detach_all();
+    opened
 }
 
-/// Like [`open`], and sends each node that joins to `joins`.
+/// Like [`open`], and sends each node that joins to `joins`. Adds the tasks that use the socket to `tasks`. They end
+/// once the gateway is dropped and its datagrams are sent.
 pub(super) fn open_reporting_joins(
     socket: Arc<UdpSocket>,
     outside: NodeId,
@@ -58,10 +64,11 @@ pub(super) fn open_reporting_joins(
     traffic: Arc<Traffic>,
     debug: bool,
     joins: broadcast::Sender<Contact>,
+    tasks: &mut JoinSet<()>,
 ) -> (Gateway<Message>, mpsc::Sender<Message>) {
     let (send, mut outgoing) = mpsc::channel::<(SocketAddr, Vec<u8>)>(SEND_QUEUE_CAPACITY);
     let writer = socket.clone();
-    tokio::spawn(async move {
+    tasks.spawn(async move {
         while let Some((peer, datagram)) = outgoing.recv().await {
             // Treat a failed send as message loss, which the protocol tolerates.
             let _ = writer.send_to(&datagram, reachable(peer, &writer)).await;
@@ -89,7 +96,7 @@ pub(super) fn open_reporting_joins(
         }
     });
 
-    tokio::spawn(receive_datagrams(socket, requests.clone(), reply, traffic, debug, joins));
+    tasks.spawn(receive_datagrams(socket, requests.clone(), reply, traffic, debug, joins));
     (gateway, requests)
 }
 
@@ -117,8 +124,12 @@ async fn receive_datagrams(
     let mut buffer = vec![0; RECEIVE_BUFFER_BYTES];
     let mut known = Joins::default();
     loop {
+        let received = tokio::select! {
+            received = socket.recv_from(&mut buffer) => received,
+            () = to_process.closed() => return,
+        };
         // Some systems report here that an earlier datagram was undeliverable. Ignore that.
-        let Ok((length, peer)) = socket.recv_from(&mut buffer).await else { continue };
+        let Ok((length, peer)) = received else { continue };
         match read(&buffer[..length]) {
             Ok(Datagram::Message(message)) => {
                 traffic.understood.fetch_add(1, Ordering::Relaxed);

@@ -272,3 +272,24 @@ async fn crawl_lists_a_contact_that_its_socket_cannot_reach() {
     let (status, printed) = tokio::task::block_in_place(|| run(&["crawl", "-p", &port]));
     assert!(status == Some(0) && printed.contains("nodes discovered: 2, responding: 1"), "{printed}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopped_node_restarts_with_any_timeout() {
+    let directory = tempfile::tempdir().unwrap();
+    let first = Dht::start(plan(&[])).await.unwrap();
+    let mut restarted = plan(&[first.address()]);
+    restarted.listen.set_port(simnet::test_kit::reserve_ports(1));
+    restarted.data = Some(directory.path().to_owned());
+    let mut node = Dht::start(restarted.clone()).await.unwrap();
+    node.joined(Duration::MAX).await.unwrap();
+    node.put(Id::of("key"), Value::Int(7)).await.unwrap();
+
+    for timeout in [Duration::ZERO, Duration::MAX] {
+        node.stop().await.unwrap();
+        restarted.settings.patience = timeout;
+        restarted.settings.refresh = timeout;
+        node = Dht::start(restarted.clone()).await.unwrap();
+    }
+
+    assert_eq!(node.get(Id::of("key")).await.unwrap().0, Some(Value::Int(7)));
+}

@@ -71,3 +71,25 @@ async fn queued_messages_do_not_starve_a_timer() {
 
     assert!(timeout(Duration::from_millis(1), read_slowly).await.is_err());
 }
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: multicast on the loopback interface")]
+async fn stopped_source_restarts_with_any_timeout() {
+    let port = reserve_ports(1);
+    for recovery in [Duration::ZERO, Duration::MAX] {
+        let mut options = Options::default();
+        options.recovery = recovery;
+        let mut source = Group::open_with(Role::Source, &endpoint(port), &options).unwrap();
+        source.send("last").await.unwrap();
+        source.flush().await.unwrap();
+        assert!(timeout(Duration::from_millis(1), source.finish(Duration::MAX)).await.is_err());
+
+        assert_eq!(source.stop().await.unwrap().unsent_bytes, 0);
+
+        assert_eq!(
+            tokio::runtime::Handle::current().metrics().num_alive_tasks(),
+            0,
+            "a task may still own a socket"
+        );
+    }
+}

@@ -1,0 +1,133 @@
+//! The graceful shutdown of a [`Running`] server. Provided code.
+
+use super::{Event, House, Running};
+use simnet::text::plural;
+use std::io::{self, ErrorKind};
+use std::net::TcpStream;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How long a server's thread may take to notice the shutdown flag.
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
+
+/// Counts the connections that a server has accepted and not yet closed.
+#[derive(Default)]
+pub(super) struct OpenConnections {
+    count: Mutex<usize>,
+    changed: Condvar,
+}
+
+impl OpenConnections {
+    /// Returns a count that the observer of `house` keeps up to date.
+    pub(super) fn count_for(house: &mut House) -> Arc<Self> {
+        let connections = Arc::new(Self::default());
+        let counter = connections.clone();
+        let observer = house.observer.clone();
+        house.observer = Arc::new(move |event| {
+            match event {
+                Event::Accepted(_) => counter.add(1),
+                Event::Closed(..) => counter.add(-1),
+                Event::Answered(_) | Event::NotAccepted(_) => {}
+            }
+            observer(event);
+        });
+        connections
+    }
+
+    fn add(&self, change: isize) {
+        let mut count = self.count.lock().unwrap_or_else(PoisonError::into_inner);
+        *count = count.saturating_add_signed(change);
+        self.changed.notify_all();
+    }
+
+    /// Waits at most `timeout` until no connection is open, and returns how many are.
+    fn wait_for_none(&self, timeout: Duration) -> usize {
+        let count = self.count.lock().unwrap_or_else(PoisonError::into_inner);
+        let waited = self.changed.wait_timeout_while(count, timeout, |count| *count > 0);
+        let (count, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        *count
+    }
+}
+
+impl Running {
+    /// Serves until every client has its replies and has closed its connection, and then stops the server and frees its
+    /// address. It waits at most `timeout` for the clients, and 1 s more for the server.
+    ///
+    /// # Errors
+    /// Returns [`ErrorKind::TimedOut`] if clients remain. The models `Poll` and `Async` then disconnect them. A blocked
+    /// thread cannot be interrupted, so the other two serve them in the background until they leave or reach the idle
+    /// timeout, and `Iterative` keeps its address until then.
+    ///
+    /// # Panics
+    /// Panics if the server has failed, as dropping it does.
+    pub fn finish(mut self, timeout: Duration) -> io::Result<()> {
+        let remaining = self.connections.wait_for_none(timeout);
+        self.stop.store(true, Ordering::SeqCst);
+        drop(TcpStream::connect_timeout(&self.address, GRACE_PERIOD));
+
+        let stopped_at = Instant::now();
+        while self.thread.as_ref().is_some_and(|thread| !thread.is_finished()) {
+            if stopped_at.elapsed() >= GRACE_PERIOD && self.connections.wait_for_none(Duration::ZERO) > 0 {
+                // A client still occupies the thread, so `drop` must not wait for it.
+                self.thread = None;
+                return Err(still_connected(remaining.max(1), timeout));
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        if remaining > 0 { Err(still_connected(remaining, timeout)) } else { Ok(()) }
+    }
+}
+
+fn still_connected(clients: usize, timeout: Duration) -> io::Error {
+    io::Error::new(
+        ErrorKind::TimedOut,
+        format!("the server still had {} after {timeout:?}", plural(clients, "client")),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::serve::{Model, Settings};
+    use crate::stream::{read_frame, write_frame};
+    use simnet::test_kit::reserve_ports;
+    use std::net::TcpListener;
+
+    /// More than the buffers of a connection hold.
+    const REPLY_BYTES: usize = 16 << 20;
+
+    /// Returns a server without an idle timeout, and a client whose reply it has begun to send.
+    fn busy_server(model: Model, port: u16) -> (Running, TcpStream) {
+        let mut house =
+            House::new(Settings { patience: Duration::MAX, ..Settings::default() }, Arc::new(drop));
+        house.service = Arc::new(|_| Some(vec![7; REPLY_BYTES]));
+        let server = Running::on(TcpListener::bind(("127.0.0.1", port)).unwrap(), model, house).unwrap();
+        let mut client = TcpStream::connect(server.address).unwrap();
+        write_frame(&mut client, b"request").unwrap();
+        client.peek(&mut [0]).unwrap();
+        (server, client)
+    }
+
+    #[test]
+    fn finished_server_replies_and_frees_its_port() {
+        let port = reserve_ports(1);
+        for model in Model::ALL {
+            let (server, mut client) = busy_server(model, port);
+            let reader = std::thread::spawn(move || read_frame(&mut client, REPLY_BYTES));
+
+            server.finish(Duration::MAX).unwrap();
+
+            assert_eq!(reader.join().unwrap().unwrap().unwrap().len(), REPLY_BYTES, "{model}");
+        }
+    }
+
+    #[test]
+    fn stalled_client_does_not_block() {
+        for model in Model::ALL {
+            let (server, _never_reads) = busy_server(model, 0);
+
+            assert_eq!(server.finish(Duration::ZERO).unwrap_err().kind(), ErrorKind::TimedOut, "{model}");
+        }
+    }
+}

@@ -6,6 +6,7 @@
 //! signals and then kills the children.
 
 use crate::limits;
+use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::io;
 use std::process::{Child, Command};
@@ -27,8 +28,10 @@ static GROUPS: Mutex<Groups> = Mutex::new(Groups { running: BTreeSet::new(), sto
 static SIGNAL_THREAD: Once = Once::new();
 /// The process ID of the child that [`with_cleanup`] is waiting for, or 0.
 static CLEANING_CHILD: AtomicU32 = AtomicU32::new(0);
-/// [`with_cleanup`] holds this lock, and the signal thread takes it before it exits.
+/// [`with_cleanup`] and [`without_interruption`] hold this lock, and the signal thread takes it before it exits.
 static CLEANUP: Mutex<()> = Mutex::new(());
+/// What the signal thread prints before it exits.
+static INTERRUPTION_NOTE: Mutex<Option<String>> = Mutex::new(None);
 
 fn groups() -> MutexGuard<'static, Groups> {
     GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
@@ -66,6 +69,19 @@ pub fn with_cleanup<T>(command: &mut Command, wait: impl FnOnce(Child) -> io::Re
     let result = wait(child);
     CLEANING_CHILD.store(0, Ordering::Relaxed);
     result
+}
+
+/// Sets the line that is printed if a signal ends this process.
+pub fn set_interruption_note(note: Option<String>) {
+    *INTERRUPTION_NOTE.lock().unwrap_or_else(PoisonError::into_inner) = note;
+    SIGNAL_THREAD.call_once(spawn_signal_thread);
+}
+
+/// Calls `work`, which must not [`start`] a child. A signal ends this process only before or after it.
+pub fn without_interruption<T>(work: impl FnOnce() -> T) -> T {
+    SIGNAL_THREAD.call_once(spawn_signal_thread);
+    let _cleanup = CLEANUP.lock();
+    work()
 }
 
 impl Drop for Running {
@@ -140,6 +156,9 @@ fn spawn_signal_thread() {
             let _ = Command::new("sh").args(["-c", &format!("kill -TERM {child}")]).output();
         }
         let _cleanup = CLEANUP.lock();
+        if let Some(note) = &*INTERRUPTION_NOTE.lock().unwrap_or_else(PoisonError::into_inner) {
+            warn(note);
+        }
         std::process::exit(INTERRUPTED);
     });
 }

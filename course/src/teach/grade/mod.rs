@@ -1,6 +1,6 @@
 //! `cargo course grade`: grades a directory of submissions.
 //!
-//! `reuse.rs` marks the uploads that have no valid result, and `batch.rs` takes each through these steps.
+//! `reuse.rs` finds the uploads that have no valid result, and `batch.rs` takes each through these steps.
 //! A directory imports only from those below it in the table.
 //!
 //! | directory | contents |
@@ -39,8 +39,8 @@ use args::Args;
 use batch::Batch;
 use course_run::lab::{self, Lab};
 use course_run::limits::{self, Clock};
-use course_run::show;
 use course_run::workspace::{Workspace, files};
+use course_run::{running, show};
 use download::identify::KnownClass;
 use download::upload::{self, Upload, UploadedFile};
 use download::uploads;
@@ -100,6 +100,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         );
     }
     let clock = Clock::start();
+    if args.out.join(write::STUDENTS).is_dir() {
+        running::set_interruption_note(Some(format!(
+            "interrupted before any result was changed, so the old results in {} still stand; next: repeat this command before you import them",
+            args.out.display()
+        )));
+    }
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
     let earlier = match requested_selection(args, workspace)? {
@@ -135,9 +141,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Isolation::find(args.in_container.is_some())?;
 
     // This precedes the build, which can take minutes, and can fail or be interrupted.
-    book.prepare_results()?;
-    reuse::mark_changed_uploads(&mut book, &args.out, &starters.given, &batch_digest)?;
-    export::class(&args.out, &book, &book.rows())?;
+    let changed = reuse::changed_uploads(&book, &starters.given, &batch_digest);
+    running::without_interruption(|| mark_as_not_graded(&changed, &mut book, &args.out))?;
 
     let setup =
         Setup::new(workspace, &selection.lab, starters, args.in_container.as_deref(), &args.private_paths())?;
@@ -170,6 +175,16 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         describe_isolation(grader.isolation),
     );
     finish(&args.out, &book, &summary)
+}
+
+/// Makes the first change of a run: marks the `changed` uploads, and takes their old scores out of the class's files.
+fn mark_as_not_graded(changed: &[Upload], book: &mut Gradebook, out: &Path) -> Result<()> {
+    running::set_interruption_note(None);
+    book.prepare_results()?;
+    for upload in changed {
+        book.mark_waiting(upload)?;
+    }
+    export::class(out, book, &book.rows())
 }
 
 /// Keeps other runs out of the existing results in `out`, until the returned file is closed.

@@ -1,4 +1,4 @@
-//! Decides which stored results are still valid, and marks the uploads that have to be graded.
+//! Decides which stored results are still valid, and which uploads have to be graded.
 
 use super::download::upload::Upload;
 use super::gradebook::Gradebook;
@@ -8,8 +8,7 @@ use super::submission::doubts::{Doubts, INNER_ARCHIVE_RULE};
 use super::submission::submissions::{self, Submission};
 use super::write;
 use crate::tree::Tree;
-use anyhow::Result;
-use std::path::Path;
+use simnet::text::warn;
 
 /// Returns the hash of everything that determines the result of `submission`.
 pub fn result_digest(setup_digest: &str, upload: &Upload, submission: &Submission) -> String {
@@ -26,32 +25,30 @@ pub fn is_reusable(stored: &SubmissionScore, upload: &Upload, digest: &str) -> b
     stored.digest == digest && stored.student == upload.student && stored.format == FORMAT
 }
 
-/// Marks each upload of `book` whose result in `out` cannot be exported as it is. `given` has the starter's files.
-pub fn mark_changed_uploads(
-    book: &mut Gradebook,
-    out: &Path,
-    given: &Tree,
-    setup_digest: &str,
-) -> Result<()> {
-    for upload in book.uploads.clone() {
+/// Returns the uploads of `book` whose stored result cannot be exported as it is, and changes nothing. `given` has the
+/// starter's files.
+pub fn changed_uploads(book: &Gradebook, given: &Tree, setup_digest: &str) -> Vec<Upload> {
+    let mut changed = Vec::new();
+    for (number, upload) in (1..).zip(&book.uploads) {
+        warn(format_args!("{:>12} {} ({number} of {})", "Reading", upload.student, book.uploads.len()));
         let mut is_current = false;
         // The grading itself reports an upload that cannot be read.
-        if let Some(mut stored) = write::stored_score(out, &upload.student)
-            && let Ok((mut submission, _)) = submissions::read_for_grading(&upload, book.selection, given)
+        if let Some(mut stored) = write::stored_score(&book.saved_dir, &upload.student)
+            && let Ok((mut submission, _)) = submissions::read_for_grading(upload, book.selection, given)
         {
             submission.note_missing_files(book.selection);
             // The same files may have arrived with a new reason to hold them back.
             let doubt = stored.doubt.clone();
             let is_accepted = doubt.as_ref().is_some_and(|doubt| doubt.is_accepted);
             record_doubts(&mut stored, &submission, is_accepted);
-            let digest = result_digest(setup_digest, &upload, &submission);
-            is_current = is_reusable(&stored, &upload, &digest) && stored.doubt == doubt;
+            let digest = result_digest(setup_digest, upload, &submission);
+            is_current = is_reusable(&stored, upload, &digest) && stored.doubt == doubt;
         }
         if !is_current {
-            book.mark_waiting(&upload)?;
+            changed.push(upload.clone());
         }
     }
-    Ok(())
+    changed
 }
 
 /// Stores the doubts about `submission` in its `score`. If the score has full points, stray files are only remarks,

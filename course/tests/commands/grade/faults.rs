@@ -6,7 +6,9 @@ use crate::fixture::{self, CommandOutput};
 use rustix::process::{Pid, Signal, kill_process};
 use simnet::test_kit::Program;
 use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
 use std::path::Path;
+use std::process::Stdio;
 use std::time::Duration;
 
 /// Statements with which a submission waits for [`release`], in a thread with the name that [`is_waiting`] looks for.
@@ -290,4 +292,48 @@ fn interrupted_grading_resumes_with_the_same_results() {
     fs::remove_dir_all(&results).unwrap();
     class.run_disturbed(&arguments, release_if_waiting).expect(0, &["6 submissions"]);
     assert_eq!(results_without_times(Path::new(&results)), interrupted);
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn regrade_that_is_stopped_while_it_reads_changes_nothing() {
+    require_sandbox();
+    let class = Class::new();
+    class.submit(&format!("ada/{FILE}"), &class.course.read(FILE));
+    class.grade(&[]).expect(0, &[]);
+    let grades = class.result("grades.csv");
+    class.submit(&format!("ada/{FILE}"), &class.changed("+= 1", "+= 2"));
+    // The progress lines overflow the pipe, so the run cannot finish reading until this test drains it.
+    for number in 0..600 {
+        class.submit(&format!("ben{number:0200}/{FILE}"), "");
+    }
+
+    let arguments = ["grade", &class.path("class"), "--out", &class.path("results"), "--lab", "1"];
+    let mut grader =
+        fixture::command(class.course.root(), &arguments).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(grader.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("Reading ben")));
+    grader.kill().unwrap();
+    grader.wait().unwrap();
+
+    assert_eq!(class.result("grades.csv"), grades);
+    assert_eq!(fs::read_dir(class.path("results/students")).unwrap().count(), 1);
+    assert!(!Path::new(&class.path("results/students/ada/not-graded.json")).exists());
+}
+
+#[test]
+fn early_interruption_says_that_the_old_results_stand() {
+    let class = Class::new();
+    class.submit(&format!("ada/{FILE}"), &class.course.read(FILE));
+    fs::create_dir_all(class.path("results/students")).unwrap();
+    // The run waits for its seeds, because their file is a pipe.
+    fixture::shell(class.folder.path(), "mkfifo seeds").expect(0, &[]);
+    let seeds = class.path("seeds");
+    let arguments = ["grade", &class.path("class"), "--out", &class.path("results"), "--seeds", &seeds];
+    let mut grader = Program::start(&mut fixture::command(class.course.root(), &arguments));
+    let _writer = File::create(&seeds).unwrap();
+
+    grader.signal("INT");
+
+    grader.expect_exit_with(130, "still stand");
 }

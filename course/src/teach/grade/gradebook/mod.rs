@@ -67,7 +67,7 @@ pub struct Gradebook<'a> {
     /// The title of the assignment in Canvas, if the instructor has given one.
     pub assignment: Option<String>,
     /// The directory that had the results of this selection when the run began.
-    saved_dir: PathBuf,
+    pub saved_dir: PathBuf,
     /// Whether the files for import replace the grades that the instructor has entered on the platform.
     pub overwrite: bool,
     /// The standard that a result must have in order to count.

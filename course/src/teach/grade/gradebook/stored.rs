@@ -82,22 +82,27 @@ pub fn restore_accounts(out: &Path, uploads: &mut [Upload]) {
 /// Reads each student's most recent result for exactly the selected parts from `out`. `results` holds the contents of
 /// its `results.json`.
 pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<StudentKey, SubmissionScore> {
-    let lab = &selection.lab;
-    let parts: BTreeSet<&str> = lab.tests().map(|(part, _)| &*part.id).collect();
     let folders = files::entries(&out.join(write::STUDENTS));
     let mut names = platform_names(&folders, &KnownClass::default());
 
     let mut scores = Vec::new();
     for folder in &folders {
+        let path = folder.join("marks.json");
+        let stored = files::read_json::<SubmissionScore>(&path);
         if let Some(record) = files::read_json::<NotGraded>(&folder.join(not_graded::FILE))
             && record.selection == selection.argument()
         {
-            scores.push(record.into_row(selection));
-            continue;
+            // Another grader's result may have been copied into the directory.
+            let is_superseded = stored
+                .as_ref()
+                .is_some_and(|score| score.datetime > record.datetime && is_result_of(selection, score));
+            if !is_superseded {
+                scores.push(record.into_row(selection));
+                continue;
+            }
         }
 
-        let path = folder.join("marks.json");
-        let Some(mut score) = files::read_json::<SubmissionScore>(&path) else {
+        let Some(mut score) = stored else {
             if path.exists() {
                 warn(format_args!("warning: {} is damaged; next: grade that student again", path.display()));
                 if let Some(row) = damaged_row(&name_of(folder), selection, results) {
@@ -114,11 +119,7 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
         if score.shows_machine_fault() {
             score.not_graded = Some("the stored result was caused by a fault of the machine".to_owned());
         }
-        let has_same_parts = score.tests.iter().map(|test| &*test.part).collect::<BTreeSet<_>>() == parts;
-        // If the lab has gained or lost a part, the result is outdated, but the student has still submitted.
-        let has_same_selection =
-            score.standard.as_ref().is_some_and(|standard| standard.selection == selection.argument());
-        if score.lab == lab.folder.name && (has_same_parts || has_same_selection) {
+        if is_result_of(selection, &score) {
             scores.push(score);
         }
     }
@@ -126,6 +127,16 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
     // A student's later result replaces an earlier one in the map.
     scores.sort_by_key(|score| (score.datetime.clone(), score.not_graded.is_some(), score.points));
     scores.into_iter().map(|score| (score.key(), score)).collect()
+}
+
+/// Whether `score` is for exactly the selected parts.
+fn is_result_of(selection: &Selection, score: &SubmissionScore) -> bool {
+    let parts: BTreeSet<&str> = selection.lab.tests().map(|(part, _)| &*part.id).collect();
+    let has_same_parts = score.tests.iter().map(|test| &*test.part).collect::<BTreeSet<_>>() == parts;
+    // If the lab has gained or lost a part, the result is outdated, but the student has still submitted.
+    let has_same_selection =
+        score.standard.as_ref().is_some_and(|standard| standard.selection == selection.argument());
+    score.lab == selection.lab.folder.name && (has_same_parts || has_same_selection)
 }
 
 /// Returns a row without a score for a student whose `marks.json` is damaged, so that the student does not count as

@@ -331,3 +331,27 @@ fn a_roster_that_does_not_fit_is_rejected_before_grading() {
     let error = results.grade(&[("alee", 6)], Some(CANVAS), Some("Raft")).unwrap_err().to_string();
     assert!(error.contains("0 assignments named `Raft`") && error.ends_with("Paxos (77)"), "{error}");
 }
+
+#[test]
+fn only_a_strictly_newer_result_beats_a_mark() {
+    let results = Results::new();
+    let out = results.folder.path();
+    let ada = upload("ada");
+    let folder = write::student_dir(out, "ada");
+    let mark = NotGraded {
+        datetime: TIME.to_owned(),
+        ..NotGraded::new(&ada, &results.selection, WAITING.to_owned())
+    };
+    let is_graded = || stored::scores(out, &results.selection, &Value::Null)[&ada.key()].not_graded.is_none();
+    write::not_graded(&folder, &mark).unwrap();
+
+    for (datetime, counts) in [("2026-06-01T14:32:00Z", false), (TIME, false), ("2026-06-01T14:32:02Z", true)]
+    {
+        let copied = SubmissionScore { datetime: datetime.to_owned(), ..results.score(&ada, 6) };
+        write::json(&folder.join("marks.json"), &copied).unwrap();
+        assert_eq!(is_graded(), counts, "{datetime}");
+    }
+
+    write::not_graded(&folder, &mark).unwrap();
+    assert!(!is_graded(), "a later mark should count, even if its clock is behind");
+}

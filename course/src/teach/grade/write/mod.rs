@@ -12,7 +12,7 @@
 //! RESULTS/exported.json    the scores that have been in canvas.csv or moodle.csv
 //! RESULTS/students/NAME/   index.html (the student's report), marks.json,
 //!                          gradescope.json, classroom50.json, github-output.txt;
-//!                          not-graded.json, which takes precedence over those
+//!                          not-graded.json, which takes precedence unless marks.json is newer
 //! ```
 
 mod classroom50;
@@ -26,6 +26,7 @@ use super::scores::not_graded::{self, NotGraded};
 use super::scores::score::{SubmissionScore, TestScore};
 use crate::learn::selection::Selection;
 use anyhow::{Context, Result};
+use course_run::workspace::files;
 use serde::Serialize;
 use std::fs;
 use std::io::ErrorKind;
@@ -49,7 +50,12 @@ pub(crate) fn report(dir: &Path, selection: &Selection, score: &SubmissionScore)
 
 /// Records that a student has no score. The files of an earlier result stay, but no longer count.
 pub fn not_graded(dir: &Path, record: &NotGraded) -> Result<()> {
-    json(&dir.join(not_graded::FILE), record)
+    let mut record = record.clone();
+    // The earlier result may come from a machine whose clock is ahead, and must not pass for a newer one.
+    if let Some(earlier) = files::read_json::<SubmissionScore>(&dir.join("marks.json")) {
+        record.datetime = record.datetime.max(earlier.datetime);
+    }
+    json(&dir.join(not_graded::FILE), &record)
 }
 
 /// Removes a student's reports, because they show a score that no longer counts. `marks.json` stays, and they can
@@ -69,7 +75,7 @@ pub fn student_dir(out: &Path, name: &str) -> PathBuf {
 
 /// Reads the result in a student's directory, even if a newer upload waits to be graded.
 pub fn stored_score(out: &Path, name: &str) -> Option<SubmissionScore> {
-    course_run::workspace::files::read_json(&student_dir(out, name).join("marks.json"))
+    files::read_json(&student_dir(out, name).join("marks.json"))
 }
 
 /// Turns a name from the roster, which may contain any character, into a single file name.

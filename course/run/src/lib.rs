@@ -11,6 +11,7 @@ pub mod links;
 pub mod measures;
 pub mod network;
 pub mod picture;
+pub mod prints;
 pub mod program;
 pub mod run;
 pub mod running;

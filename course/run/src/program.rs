@@ -4,16 +4,15 @@ use crate::cargo::Build;
 use crate::lab::Lab;
 use crate::subject::Subject;
 use crate::workspace::{Workspace, files};
-use crate::{run, running, show};
+use crate::{prints, run, running};
 use anyhow::{Context, Result, bail};
 use simnet::WorldKind;
 use simnet::lab::experiment;
-use simnet::lab::result::outcome;
 use simnet::local::node::unix_us;
 use simnet::text::warn;
-use std::io::Write;
+use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::{Child, Output, Stdio};
 use std::sync::OnceLock;
 
 /// The environment variable that configures glibc's allocator.
@@ -51,7 +50,7 @@ pub struct Run<'a> {
     pub operations: Option<&'a Path>,
     /// Whether the run is treated as a part of a study, in which a fault without an effect is only a note.
     pub is_in_study: bool,
-    /// Whether to capture the binary's stderr. It is returned if the run produces no report.
+    /// Whether to discard the handlers' prints, and to capture the binary's stderr. That is returned if the run produces no report.
     pub quiet: bool,
 }
 
@@ -101,6 +100,20 @@ impl Run<'_> {
             let _ = std::os::unix::fs::symlink(directory.file_name().unwrap_or_default(), link);
         }
         Ok(directory)
+    }
+
+    /// Waits for `child` to exit, and passes its handlers' prints on to stderr. Also returns the line with its report.
+    fn wait_for_report(&self, mut child: Child) -> io::Result<(Output, Option<String>)> {
+        let stdout = BufReader::new(child.stdout.take().expect("stdout is piped"));
+        std::thread::scope(|scope| {
+            let waiting = scope.spawn(|| child.wait_with_output());
+            let report = prints::read_report(stdout, |printed| {
+                if !self.quiet {
+                    warn(printed);
+                }
+            });
+            Ok((waiting.join().expect("waiting does not panic")?, report?))
+        })
     }
 
     /// Runs `program` and waits for it to exit.
@@ -160,11 +173,11 @@ impl Run<'_> {
         command.stderr(if self.quiet { Stdio::piped() } else { Stdio::inherit() });
         command.stdin(Stdio::null()).stdout(Stdio::piped());
         let wait = |child: Child| {
-            let done = child.wait_with_output()?;
+            let (done, report) = self.wait_for_report(child)?;
             if !matches!(done.status.code(), Some(0..=3)) && !done.stderr.is_empty() {
                 warn(String::from_utf8_lossy(&done.stderr).trim_end());
             }
-            Ok(done)
+            Ok((done, report))
         };
         let done = if *self.world == WorldKind::Kubernetes || is_system {
             // After Ctrl-C, the prompt must not return before the pods or programs are gone.
@@ -172,12 +185,11 @@ impl Run<'_> {
         } else {
             command.spawn().and_then(wait)
         };
-        let done = done.with_context(|| format!("cannot start {}", program.display()))?;
-        let stdout = String::from_utf8_lossy(&done.stdout);
+        let (done, report) = done.with_context(|| format!("cannot start {}", program.display()))?;
         let said = String::from_utf8_lossy(&done.stderr).into_owned();
 
         let status = match done.status.code() {
-            Some(2) if is_system && outcome::line(&stdout).is_some() => {
+            Some(2) if is_system && report.is_some() => {
                 if self.quiet {
                     warn(format_args!("\n{}", said.trim_end()));
                 }
@@ -185,7 +197,6 @@ impl Run<'_> {
             }
             Some(2) => {
                 // The binary has already written the usage error to stderr.
-                show::out(&stdout);
                 return Ok(Ended::Refused { status: 2, said });
             }
             Some(code @ (0 | 1 | 3)) => code as u8,
@@ -203,7 +214,7 @@ impl Run<'_> {
                 done.status
             ),
         };
-        let Some(line) = outcome::line(&stdout) else {
+        let Some(line) = &report else {
             bail!(
                 "the binary of lab {} printed nothing, expected a JSON object on its last line",
                 subject.name()

@@ -2,7 +2,7 @@
 //! shards and run on several machines.
 
 use anyhow::{Context, Result, anyhow};
-use course_run::show;
+use course_run::{prints, show};
 use simnet::campaign::TestId;
 use simnet::lab::result::outcome;
 use simnet::shard::Summary;
@@ -25,7 +25,8 @@ pub fn run(args: &Args) -> Result<u8> {
         let name = file.display();
         let text = text::read(file)?;
         let line = outcome::line(&text).unwrap_or_default();
-        let shard: Summary = serde_json::from_str(line).with_context(|| {
+        let (_printed, summary) = prints::split_off_object(line).unwrap_or(("", line));
+        let shard: Summary = serde_json::from_str(summary).with_context(|| {
             format!("{name} must end with the JSON line that `simulate --shard INDEX/COUNT --json` prints")
         })?;
         match &mut all {

@@ -3,15 +3,10 @@
 //! The [markers](prints) around the reported runs of a campaign divide the output into sections. The start and the end of
 //! each section are kept, so that the prints of those runs survive however much the other seeds print.
 
+use course_run::prints::{HEAD_BYTES, TAIL_BYTES};
 use simnet::campaign::prints;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read};
-
-/// How much is kept of the start of a section, which may have the first panic.
-const HEAD_BYTES: usize = 64 << 10;
-
-/// How much is kept of the end of a section, which may have the report of the failure.
-const TAIL_BYTES: usize = 1 << 20;
 
 /// The number of sections that are kept. A failing campaign has at most 5.
 const MAX_SECTIONS: usize = 8;

@@ -40,7 +40,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         labeled.trace.header.commit.clear();
         let mut lines = Vec::new();
         labeled.write(&mut lines)?;
-        is_up_to_date &= update(lab, handout_dir::TRACE_FILE, &String::from_utf8(lines)?, args)?;
+        // A lab need not keep the trace.
+        let trace_path = lab.folder.path.join(handout_dir::prefix(lab)).join(handout_dir::TRACE_FILE);
+        if !args.check || trace_path.exists() {
+            is_up_to_date &= update(lab, handout_dir::TRACE_FILE, &String::from_utf8(lines)?, args)?;
+        }
 
         let trace = labeled.for_diagram();
         let svg = spacetime::draw(&trace, title.as_deref());

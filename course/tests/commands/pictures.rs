@@ -246,3 +246,15 @@ fn real_labs_pictures_are_readable_at_100_columns() {
         assert!(cut * 20 <= messages.len(), "{cut} of {} lines are cut:\n{}", messages.len(), output.stdout);
     }
 }
+
+#[test]
+fn trace_is_checked_only_if_the_lab_has_one() {
+    let (course, program) = course();
+    course.course_with_program(&program, &["pictures"]).expect(0, &[]);
+
+    course.write("01-counter/run.jsonl", "outdated");
+    course.course_with_program(&program, &["pictures", "--check"]).expect(1, &["run.jsonl"]);
+
+    std::fs::remove_file(course.path("01-counter/run.jsonl")).unwrap();
+    course.course_with_program(&program, &["pictures", "--check"]).expect(0, &["run.svg: up to date"]);
+}

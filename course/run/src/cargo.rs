@@ -3,7 +3,7 @@
 pub mod layout;
 pub mod stale;
 
-use crate::lab::Lab;
+use crate::lab::{Folder, Lab};
 use crate::{limits, running};
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
@@ -71,6 +71,11 @@ pub fn program() -> OsString {
     std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into())
 }
 
+/// Returns the flags that turn off the debug information which a starter's manifest gives to `labs`.
+pub fn without_debug_info(labs: &[Folder]) -> Vec<String> {
+    labs.iter().map(|lab| format!("--config=profile.dev.package.{}.debug=false", lab.package())).collect()
+}
+
 impl Build<'_> {
     /// Returns the command for a build, without arguments. That build replaces what is [`stale`].
     pub fn command(&self) -> Command {
@@ -85,10 +90,15 @@ impl Build<'_> {
 
     /// Builds the given test files of a lab, adding `variables` to Cargo's environment.
     pub fn tests(&self, lab: &Lab, files: &BTreeSet<&str>, variables: &[(&str, &Path)]) -> Result<Built> {
+        self.run_with(&test_arguments(&lab.package(), files), variables)
+    }
+
+    /// Builds the given test files of a lab, passing further `flags` to Cargo.
+    pub fn tests_with_flags(&self, lab: &Lab, files: &BTreeSet<&str>, flags: &[String]) -> Result<Built> {
         let package = lab.package();
-        let mut arguments = vec!["test", "--no-run", "--package", &package];
-        arguments.extend(files.iter().flat_map(|file| ["--test", file]));
-        self.run_with(&arguments, variables)
+        let mut arguments = test_arguments(&package, files);
+        arguments.extend(flags.iter().map(String::as_str));
+        self.run(&arguments)
     }
 
     /// Builds the given test files of the package in the directory `package`, which has its own workspace.
@@ -162,4 +172,10 @@ impl Build<'_> {
         built.errors = errors.trim_end().to_owned();
         Ok(built)
     }
+}
+
+fn test_arguments<'a>(package: &'a str, files: &BTreeSet<&'a str>) -> Vec<&'a str> {
+    let mut arguments = vec!["test", "--no-run", "--package", package];
+    arguments.extend(files.iter().flat_map(|file| ["--test", file]));
+    arguments
 }

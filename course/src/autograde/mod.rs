@@ -20,7 +20,7 @@ use crate::testing::times::{self, Allowance};
 use crate::testing::{external, given};
 use crate::tree;
 use anyhow::{Context, Result, bail};
-use course_run::lab::Lab;
+use course_run::lab::{self, Lab};
 use course_run::limits::Clock;
 use course_run::workspace::{Workspace, files};
 use course_run::{cargo, show};
@@ -167,6 +167,7 @@ fn build_and_test(checkout: &Checkout, settings: &Settings) -> Result<Vec<Graded
         let mut run = TestRun {
             tests: BTreeSet::from([&*test.name]),
             target: checkout.target.as_deref(),
+            cargo_flags: &checkout.cargo_flags,
             isolated: true,
             limit: Some(limit.unwrap_or(measured)),
             command: settings.command.clone(),
@@ -258,6 +259,8 @@ struct Checkout<'a> {
     submitted: Files,
     /// Cargo's target directory, if it is not the default one.
     target: Option<PathBuf>,
+    /// The flags of every build.
+    cargo_flags: Vec<String>,
 }
 
 impl<'a> Checkout<'a> {
@@ -278,7 +281,9 @@ impl<'a> Checkout<'a> {
                 }
             }
         }
-        Ok(Checkout { workspace, lab, originals, submitted, target: None })
+        let cargo_flags =
+            cargo::without_debug_info(&lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?);
+        Ok(Checkout { workspace, lab, originals, submitted, target: None, cargo_flags })
     }
 
     /// Replaces each submitted file with its version in `sources` or, if it has none, with the starter's.
@@ -309,6 +314,7 @@ impl Compile for Checkout<'_> {
             .command()
             .args(["test", "--no-run", "--quiet", "--message-format=json", "--package", &self.lab.package()])
             .args(self.lab.test_files().into_iter().flat_map(|file| ["--test", file]))
+            .args(&self.cargo_flags)
             .output()
             .context("cannot start `cargo`")?;
 

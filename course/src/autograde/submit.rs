@@ -7,6 +7,7 @@ use crate::learn::own_parts;
 use crate::learn::paths::route::Route;
 use crate::learn::selection::Selection;
 use crate::prebuilt;
+use crate::testing::given::checksums;
 use crate::testing::graded::Graded;
 use crate::testing::{discarded, external, given};
 use crate::tree::{self, File, Tree};
@@ -34,6 +35,10 @@ pub struct Args {
 /// The name of the document that the report of `grade` shows to the instructor.
 const DESIGN_DOCUMENT: &str = "DESIGN.md";
 
+/// What a changed copy in `.given/` means for the archive.
+const UNVERIFIED: &str = "The points are unverified, because the archive was packed and scored with those copies. \
+    You can upload it, but it may lack your additions to a provided file.";
+
 /// Writes the archive, and prints its files, its score and the changes that it leaves out. Failing tests do not affect
 /// the exit status.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
@@ -46,8 +51,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         workspace.shown(&originals),
         given::FOLDER
     );
-    // The student may have edited `lab.toml`.
-    lab.sheet = Selection::parse(&given, &args.lab)?.lab.sheet;
+    let changed_copies = checksums::warning(workspace);
+    // The student may have edited `lab.toml`, or damaged its copy.
+    match Selection::parse(&given, &args.lab) {
+        Ok(original) => lab.sheet = original.lab.sheet,
+        Err(error) if changed_copies.is_empty() => return Err(error),
+        Err(_) => {}
+    }
 
     let dir = workspace.target().join("submit");
     files::create_dir(&dir)?;
@@ -72,6 +82,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         show::out(score);
     }
     show::out(&left_out(workspace, &lab, &own, &packed)?);
+    if !changed_copies.is_empty() {
+        show::out(&format!("{changed_copies}\n{}", show::wrap(UNVERIFIED, 0, table::width())));
+        score.with_context(|| format!("{archive} was written, but could not be scored"))?;
+        show::out(&format!("\nnext: restore the copies; then: cargo course submit {}\n", args.lab));
+        return Ok(0);
+    }
     score.with_context(|| format!("{archive} is complete, but could not be scored"))?;
     show::out(&format!("\nnext: upload {archive} as it is\n"));
     Ok(0)

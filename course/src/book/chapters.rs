@@ -127,6 +127,7 @@ const FOR_INSTRUCTORS: &[&str] = &[
     "INSTRUCTORS.md",
     "docs/teaching.md",
     "docs/teaching/term.md",
+    "docs/teaching/adapting.md",
     "docs/teaching/starters.md",
     "docs/teaching/slides.md",
     "docs/teaching/grading.md",

@@ -47,8 +47,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let out = args.out.clone().unwrap_or_else(|| workspace.target().join("book"));
     let audience = if args.solutions { Audience::Instructors } else { Audience::Students };
     let chapters = chapters::all(workspace)?;
+    let mut readable: BTreeSet<String> = chapters.iter().map(|chapter| chapter.file.clone()).collect();
+    readable.retain(|file| audience.may_read(file));
+    if is_handed_out(workspace, audience) {
+        teach::refuse_stray_solutions(workspace)?;
+        teach::omit_ignored(workspace, &mut readable);
+    }
     let published: Vec<&Chapter> =
-        chapters.iter().filter(|chapter| audience.may_read(&chapter.file)).collect();
+        chapters.iter().filter(|chapter| readable.contains(&chapter.file)).collect();
     if published.is_empty() {
         bail!("{} has no README.md to build the book from", workspace.root.display());
     }
@@ -72,6 +78,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
     show::out(&format!("{}: {summary}\n", workspace.shown(&out.join(&published[0].page))));
     Ok(u8::from(!findings.is_empty()))
+}
+
+/// Whether the book goes from the course's repository to students.
+fn is_handed_out(workspace: &Workspace, audience: Audience) -> bool {
+    audience == Audience::Students && !workspace.is_starter()
 }
 
 /// Removes the pages of an earlier build, which may have had solutions or the instructors' pages.
@@ -102,6 +113,11 @@ fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Resu
         page::whole_book(chapters, |chapter| render::chapter(chapter, resolver, Layout::WholeBook).html);
     files::write(&out.join(page::WHOLE_BOOK), whole_book)?;
 
+    let workspace = Workspace::at(resolver.root)?;
+    if is_handed_out(&workspace, resolver.audience) {
+        teach::omit_ignored(&workspace, &mut images);
+        teach::omit_ignored(&workspace, &mut sources);
+    }
     for image in images {
         let bytes =
             fs::read(resolver.root.join(&image)).with_context(|| format!("could not read {image}"))?;

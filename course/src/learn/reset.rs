@@ -1,14 +1,14 @@
 //! `cargo course reset`: restores a file as it was handed out, and keeps the student's version.
 
 use crate::testing::given;
+use crate::testing::given::checksums::{self, Checksums};
+use crate::tree;
+use crate::update::backup;
 use anyhow::{Context, Result, bail, ensure};
 use course_run::show;
 use course_run::workspace::{Workspace, files};
 use std::fs;
 use std::path::{Path, PathBuf};
-
-/// The directory that holds the replaced versions. It is hidden, so grading ignores it.
-const OLD_VERSIONS: &str = ".replaced";
 
 /// The arguments of `reset`.
 #[derive(clap::Args)]
@@ -25,7 +25,17 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         "this workspace has no {}/, which holds the original files of a starter; next: restore the file with git",
         given::FOLDER
     );
-    let file = find(workspace, &files::list_recursive(&originals)?, &args.file)?;
+    let mut copies = files::list_recursive(&originals)?;
+    copies.retain(|copy| copy != checksums::FILE);
+    let file = find(workspace, &copies, &args.file)?;
+    if Checksums::read(workspace).is_some_and(|checksums| checksums.has_changed(workspace, &file)) {
+        show::out(&checksums::warning(workspace));
+        bail!(
+            "{}/{file} is no longer the original; next: restore it, and repeat this command",
+            given::FOLDER
+        );
+    }
+
     let path = workspace.root.join(&file);
     let original =
         fs::read(originals.join(&file)).with_context(|| format!("cannot read the original {file}"))?;
@@ -35,15 +45,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         show::out(&format!("restored {file}\n"));
         return Ok(0);
     }
-    let own = fs::read(&path).with_context(|| format!("cannot read {file}"))?;
-    if own == original {
+    let own = tree::read_file(&path)?;
+    if own.bytes == original {
         show::out(&format!("{file} is already as it was handed out\n"));
         return Ok(0);
     }
 
-    let mut candidates = (1..).map(|number| format!("{OLD_VERSIONS}/{number}/{file}"));
-    let kept = candidates.find(|kept| !workspace.root.join(kept).exists()).expect("the numbers do not end");
-    files::write(&workspace.root.join(&kept), own)?;
+    let kept = backup::save(workspace, &file, &own)?;
     files::write(&path, original)?;
     show::out(&format!("restored {file}\nyour version is now {kept}\n"));
     Ok(0)

@@ -19,6 +19,7 @@ use course_run::lab::{self, Lab};
 use course_run::workspace::Workspace;
 pub use grade::called;
 pub use starter::hint_data::{mistakes, tasks};
+pub use starter::strays::{omit_ignored, refuse_stray_solutions};
 pub use starter::unfinished::silence_warnings;
 pub use starter::{is_for_instructors, without_solutions};
 

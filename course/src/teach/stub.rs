@@ -8,6 +8,7 @@ use crate::update::from_clone;
 use anyhow::Result;
 use course_run::lab::Lab;
 use course_run::workspace::Workspace;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -51,6 +52,14 @@ pub fn mistakes(_: &Lab) -> Vec<Mistake> {
 pub fn is_for_instructors(_: &str) -> bool {
     false
 }
+
+/// Always succeeds, because a starter has no reference solution.
+pub fn refuse_stray_solutions(_: &Workspace) -> Result<()> {
+    Ok(())
+}
+
+/// Omits nothing, because a starter has no files for instructors.
+pub fn omit_ignored(_: &Workspace, _: &mut BTreeSet<String>) {}
 
 /// Returns `text` unchanged, because a starter has no solution regions.
 pub fn without_solutions(_: &str, text: String) -> Result<String> {

@@ -1,6 +1,7 @@
 //! Finds the changes in a student's workspace that grading would discard, and says what to do about each.
 
 use crate::syntax::tokens::{self, Token};
+use crate::testing::given::checksums::Checksums;
 use crate::testing::given::{self, FOLDER, additions};
 use course_run::lab::{self, Lab};
 use course_run::show;
@@ -69,6 +70,10 @@ fn list(workspace: &Workspace, lab: &Lab, max_listed: usize, heading: &str) -> S
     changes.extend(changed_framework_files(workspace));
     changes.extend(files_outside_submission(workspace, lab));
     changes.extend(items_of_earlier_labs(workspace, lab));
+    // A difference from a changed copy shows nothing, and has its own warning.
+    if let Some(checksums) = Checksums::read(workspace) {
+        changes.retain(|change| !checksums.has_changed(workspace, &change.file));
+    }
     if changes.is_empty() {
         return String::new();
     }

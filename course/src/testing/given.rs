@@ -5,6 +5,7 @@
 //! `cargo course test` both use this module, so local results match graded results.
 
 pub mod additions;
+pub mod checksums;
 
 use crate::autograde::modules::{module_dir, other_path};
 use crate::learn::tasks;

@@ -34,6 +34,8 @@ pub struct TestRun<'a> {
     pub tests: BTreeSet<&'a str>,
     /// The cargo target directory, if it is not the workspace's default.
     pub target: Option<&'a Path>,
+    /// Further flags for Cargo's build of the lab's own package.
+    pub cargo_flags: &'a [String],
     /// Environment variables for the tests, such as `SIMNET_SEEDS`.
     pub variables: Vec<(&'a str, String)>,
     /// Whether the results must be independent of the user's environment. If set, the user's `SIMNET_*`
@@ -193,6 +195,7 @@ impl<'a> TestRun<'a> {
             lab,
             tests: lab.graded().map(|test| test.name.as_str()).collect(),
             target: None,
+            cargo_flags: &[],
             variables: Vec::new(),
             isolated: false,
             limit: None,
@@ -301,7 +304,7 @@ impl<'a> TestRun<'a> {
         let build = Build { root: self.root, target: self.target, verbose: self.shows_progress(state) };
         match package {
             Some(package) => build.tests_in(&self.lab.file(package), files),
-            None => build.tests(self.lab, files, &[]),
+            None => build.tests_with_flags(self.lab, files, self.cargo_flags),
         }
     }
 

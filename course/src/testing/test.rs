@@ -90,6 +90,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
                 lab.folder.name
             ));
             show::out(&build_advice::paragraph(workspace, &lab, &errors));
+            show::out(&given::checksums::warning(workspace));
             return Ok(1);
         }
     };
@@ -125,6 +126,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let warnings = [hang::blocking_calls(tested), leftovers::warnings(tested)].concat();
     footer.push_str(&compiler::first_warning(&warnings));
     footer.push_str(&discarded::warning(workspace, &lab));
+    footer.push_str(&given::checksums::warning(workspace));
 
     show::out(&page(workspace, tested, part, &tests, took));
     // The first failure is printed last, so that it stays on the screen.

@@ -1,12 +1,13 @@
 //! `cargo course starter WORKSPACE --update` in a starter: a student upgrades their own workspace from a fresh clone of
 //! the instructor's starter. The new files are those in the clone's `.given/`.
 
-use super::NewStarter;
 use super::git::{git, is_shallow};
 use super::hand_edits::{HandEdits, MissingEdits};
 use super::merge::{LOCK_FILE, read_given};
+use super::{NewStarter, changed_copies};
 use crate::learn::solved::Solved;
 use crate::testing::given;
+use crate::testing::given::checksums::{self, Checksums};
 use crate::tree;
 use anyhow::{Context, Result, bail, ensure};
 use course_run::lab::{self, primer};
@@ -50,13 +51,19 @@ pub fn run(out: &Path, clone: &Workspace) -> Result<u8> {
     ensure_nothing_is_taken_back(&new, &existing)?;
     ensure_not_older(clone, &existing)?;
 
+    changed_copies::undo(&existing, &new.files)?;
     let edits = HandEdits::find(clone, &new, &existing)?;
     let restored = edits.undo_withdrawn()?;
     let mut page = super::apply(new, &existing, out)?;
+    let changed_in_clone = adopt_checksums(clone, &existing)?;
     let missing = edits.merge()?;
     let commands = git_commands(clone, &existing, &missing);
 
     let source = clone.root.display();
+    page.push_str(&list(
+        &format!("warning: the update has used these changed copies in {source}/{}; tell your instructor if the clone is fresh", given::FOLDER),
+        &changed_in_clone,
+    ));
     page.push_str(&list("restored these files, because your instructor has withdrawn an edit", &restored));
     page.push_str(&list(
         &format!("you and your instructor have both edited these files; merge those in {source} into yours"),
@@ -82,6 +89,15 @@ pub fn run(out: &Path, clone: &Workspace) -> Result<u8> {
     }
     show::out(&format!("{page}  cargo course labs\n"));
     Ok(0)
+}
+
+/// Gives the `existing` workspace the checksums of `clone`, so that no changed copy of the clone passes for an original.
+/// Returns the paths of those copies.
+fn adopt_checksums(clone: &Workspace, existing: &Workspace) -> Result<Vec<String>> {
+    let Some(checksums) = Checksums::read(clone) else { return Ok(Vec::new()) };
+    let path = Path::new(given::FOLDER).join(checksums::FILE);
+    tree::write_file(&existing.root.join(&path), &tree::read_file(&clone.root.join(&path))?)?;
+    Ok(Vec::from_iter(checksums.changed_copies(clone)))
 }
 
 /// Formats `paths` below a `heading`. The text is empty if there are none.
@@ -163,6 +179,11 @@ fn ensure_nothing_is_taken_back(new: &NewStarter, existing: &Workspace) -> Resul
 
 /// Fails if git shows that the `existing` workspace already has a later starter than `clone`.
 fn ensure_not_older(clone: &Workspace, existing: &Workspace) -> Result<()> {
+    // With the same checksums, a later commit in `.given/` is only a student's slip.
+    if Checksums::read(clone).is_some_and(|checksums| Checksums::read(existing) == Some(checksums)) {
+        return Ok(());
+    }
+
     let Some(commit) = git(clone, &["rev-list", "-1", "HEAD", "--", given::FOLDER]) else { return Ok(()) };
     if git(existing, &["merge-base", "--is-ancestor", &commit, "HEAD"]).is_none() {
         return Ok(());

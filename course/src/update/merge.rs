@@ -1,6 +1,6 @@
 //! The three-way merge of the files as they were handed out, the student's files, and the course's current files.
 
-use super::{own_packages, solving};
+use super::{COMMIT_FILE, backup, own_packages, own_settings, solving};
 use crate::handout_dir;
 use crate::learn::leftovers::NOTE;
 use crate::learn::solved::Solved;
@@ -8,6 +8,7 @@ use crate::learn::tasks::{self, Task};
 use crate::syntax::todo_with_title;
 use crate::teach;
 use crate::testing::given;
+use crate::testing::given::checksums::{self, Checksums};
 use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result};
 use course_run::lab::Lab;
@@ -22,10 +23,6 @@ pub const LOCK_FILE: &str = "Cargo.lock";
 
 /// The workspace's manifest, which also lists the student's own packages.
 const ROOT_MANIFEST: &str = "Cargo.toml";
-
-/// The backup directory for overwritten files that have no copy in `.given/`, and so may contain a student's
-/// changes.
-const BACKUP_DIR: &str = ".replaced";
 
 /// What to do with the second versions that an update has saved.
 const RESOLVE_CONFLICTS: &str = "
@@ -44,6 +41,7 @@ pub fn read_given(workspace: &Workspace) -> Result<Tree> {
             given.insert(path, file);
         }
     }
+    given.remove(checksums::FILE);
     Ok(given)
 }
 
@@ -79,7 +77,7 @@ pub struct Merge {
     remove: Vec<String>,
     /// The files that the course no longer has, but that stay because they were edited.
     kept: Vec<String>,
-    /// The previous contents of files that are backed up in [`BACKUP_DIR`].
+    /// The previous contents of the files that get a [`backup`], because they may contain a student's changes.
     replaced: Tree,
     /// The files in which changes by the course and by the student were merged cleanly.
     merged_cleanly: Vec<String>,
@@ -87,6 +85,8 @@ pub struct Merge {
     conflicts: Vec<String>,
     /// The result of [`solving::files_before`].
     before_solving: Tree,
+    /// The checksums of the files that were handed out, if the workspace has them.
+    checksums: Option<Checksums>,
 }
 
 impl Merge {
@@ -97,7 +97,7 @@ impl Merge {
         let labs: &[Lab] = &labs.iter().map(Lab::with_practical).collect::<Vec<_>>();
         let student_files: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
 
-        let mut merge = Merge::default();
+        let mut merge = Merge { checksums: Checksums::read(existing), ..Merge::default() };
         let mut redesigned = BTreeSet::new();
         for lab in labs {
             redesigned.extend(&whole_file_tasks(tree, lab) - &whole_file_tasks(&base, lab));
@@ -130,7 +130,29 @@ impl Merge {
         if base.is_empty() {
             merge.remove_obsolete_sources(existing, labs, tree)?;
         }
+        if merge.checksums.is_none() {
+            merge.plan_unverified_backups(existing, labs)?;
+        }
+        if let Some(commit) = tree.get(COMMIT_FILE) {
+            merge.plan_write(COMMIT_FILE, commit);
+        }
         Ok(merge)
+    }
+
+    /// Plans a backup of each student file that is overwritten, and of each source file of a lab that is removed.
+    /// Without checksums, even a file that equals its copy may have the student's code.
+    fn plan_unverified_backups(&mut self, existing: &Workspace, labs: &[Lab]) -> Result<()> {
+        for lab in labs {
+            let mut paths: Vec<String> = lab.student_paths().collect();
+            paths.retain(|path| self.write.contains_key(path));
+            for path in &self.remove {
+                if path.starts_with(&lab.file("")) && path.ends_with(".rs") {
+                    paths.push(path.clone());
+                }
+            }
+            self.replaced.extend(tree::read_existing(&existing.root, paths.iter().map(String::as_str))?);
+        }
+        Ok(())
     }
 
     /// Plans the update of the root manifest if it lists a package of the student's, and returns whether it does.
@@ -227,16 +249,22 @@ impl Merge {
             return Ok(());
         };
 
-        let modified = if is_untouched || path == LOCK_FILE { None } else { local };
+        let modified = if is_untouched || is_generated(path) { None } else { local };
         match (modified, base) {
             // The file is unmodified or was deleted by the student. Either way, write the new version.
             (None, _) => self.plan_write(path, new),
             // Leave the student's file unchanged. Without the version that was handed out, the student's
             // lines cannot be distinguished from lines that the course removed.
-            (Some(_), None) if is_student_file => {}
+            (Some(_), None) if is_student_file => {
+                if self.checksums.as_ref().is_some_and(|checksums| checksums.contains(path)) {
+                    self.plan_second_version(path, new);
+                }
+            }
             (Some(local), None) => {
-                self.plan_write(path, new);
-                self.replaced.insert(path.to_owned(), local);
+                if !self.plan_editor_file(path, None, &local, new) {
+                    self.plan_write(path, new);
+                    self.replaced.insert(path.to_owned(), local);
+                }
             }
             (Some(_), Some(_)) if kind == FileKind::NewWholeFileTask => {
                 self.plan_write(&format!("{path}.new"), new);
@@ -250,44 +278,69 @@ impl Merge {
                 if is_student_file {
                     silence_warnings(&mut own, &mut base)?;
                 }
+                if path == ROOT_MANIFEST
+                    && let Some(newer_own) = own_settings::with_new_profile_keys(&own, &base, new)
+                    && let Some(newer_base) = own_settings::with_new_profile_keys(&base, &base, new)
+                {
+                    own = newer_own;
+                    base = newer_base;
+                }
                 match merge_file(&own, &base, new, &[])? {
                     Some(bytes) => {
                         self.plan_write(path, &File { bytes, executable: new.executable });
                         self.merged_cleanly.push(path.to_owned());
                     }
                     None if is_student_file => self.plan_student_conflict(path, &own, &base, new)?,
-                    None => {
-                        self.plan_write(&format!("{path}.mine"), &local);
-                        self.plan_write(path, new);
-                        self.conflicts.push(format!(
-                            "  {path}: conflict; the file was updated, and your version is {path}.mine\n"
-                        ));
-                    }
+                    None => self.plan_provided_conflict(path, &local, &base, new),
                 }
             }
         }
         Ok(())
     }
 
+    /// Plans the update of a provided file in which the student's changes conflict with the course's.
+    fn plan_provided_conflict(&mut self, path: &str, own: &File, base: &File, new: &File) {
+        if self.plan_editor_file(path, Some(base), own, new) {
+            return;
+        }
+        self.plan_write(&format!("{path}.mine"), own);
+        self.plan_write(path, new);
+        self.conflicts
+            .push(format!("  {path}: conflict; the file was updated, and your version is {path}.mine\n"));
+    }
+
+    /// Plans the update of `path` if it holds an editor's settings, and returns whether it does.
+    fn plan_editor_file(&mut self, path: &str, base: Option<&File>, own: &File, new: &File) -> bool {
+        let Some(merged) = own_settings::merge_editor_file(path, base, own, new) else { return false };
+        self.plan_write(path, &merged);
+        self.merged_cleanly.push(path.to_owned());
+        true
+    }
+
+    /// Plans to leave the student file at `path` as it is, and to put the `new` version next to it.
+    fn plan_second_version(&mut self, path: &str, new: &File) {
+        self.plan_write(&format!("{path}.new"), new);
+        self.conflicts.push(format!(
+            "  {path}: conflict; your file is unchanged, and the updated version is {path}.new\n"
+        ));
+    }
+
     /// Plans the update of a student file in which the student's changes conflict with the course's.
     ///
     /// If only newly solved tasks conflict, the student's lines are kept, and the other tasks get their solutions.
     fn plan_student_conflict(&mut self, path: &str, own: &File, base: &File, new: &File) -> Result<()> {
-        self.plan_write(&format!("{path}.new"), new);
-
         if let Some(before) = self.before_solving.get(path)
             && let Some(bytes) = merge_file(own, base, before, &[])?
             && let Some(bytes) = merge_file(&File { bytes, ..*own }, before, new, &["--ours"])?
             && bytes != own.bytes
         {
             self.plan_write(path, &File { bytes, ..*new });
+            self.plan_write(&format!("{path}.new"), new);
             self.conflicts.push(format!(
                 "  {path}: solutions were added, except where you have changed the lines; {path}.new has all of them\n"
             ));
         } else {
-            self.conflicts.push(format!(
-                "  {path}: conflict; your file is unchanged, and the updated version is {path}.new\n"
-            ));
+            self.plan_second_version(path, new);
         }
         Ok(())
     }
@@ -300,7 +353,7 @@ impl Merge {
     /// Applies the planned changes, and returns a summary for the user.
     pub fn write(self, existing: &Workspace) -> Result<String> {
         for (path, file) in &self.replaced {
-            tree::write_file(&existing.root.join(BACKUP_DIR).join(path), file)?;
+            backup::save(existing, path, file)?;
         }
         for path in &self.remove {
             let path = existing.root.join(path);
@@ -312,7 +365,7 @@ impl Merge {
             tree::write_file(&existing.root.join(path), file)?;
         }
 
-        let written = self.write.keys().filter(|path| *path != LOCK_FILE).count();
+        let written = self.write.keys().filter(|path| !is_generated(path)).count();
         let changed = written + self.remove.len() - self.conflicts.len();
         let mut summary = match changed {
             0 => "\nall provided files are up to date\n".to_owned(),
@@ -327,7 +380,8 @@ impl Merge {
         if !self.replaced.is_empty() {
             let files = show::count(self.replaced.len(), "file");
             summary.push_str(&format!(
-                "  {BACKUP_DIR}/ has backups of {files}; check them for changes of your own\n"
+                "  {}/ has backups of {files}; check them for changes of your own\n",
+                backup::FOLDER
             ));
         }
         summary.push_str(&self.conflicts.concat());
@@ -344,6 +398,11 @@ impl Merge {
             None => format!("  {path}: kept, because it was edited; the course has moved or removed it\n"),
         }
     }
+}
+
+/// Whether a program writes the file at `path`, so that a change to it is nobody's work.
+fn is_generated(path: &str) -> bool {
+    path == LOCK_FILE || path == COMMIT_FILE
 }
 
 /// Replaces each CRLF in a text file with LF. Like Git, it takes a file with a zero byte for binary.

@@ -64,7 +64,7 @@ fn starter_omits_repository_settings_and_their_comments() {
     }
     for kept in [
         "[profile.dev]\ndebug = false\n",
-        "lab-counter = { incremental = true, codegen-units = 256 }",
+        "lab-counter = { incremental = true, codegen-units = 256, debug = true }",
         "simnet-shell = { debug = false }",
         "starter = true",
     ] {

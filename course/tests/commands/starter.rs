@@ -223,6 +223,7 @@ fn update_of_a_starter_that_allowed_all_warnings_keeps_a_finished_task_as_it_is(
     let old: String =
         current.split_inclusive('\n').filter(|line| !line.contains("// Delete this line")).collect();
     fs::write(out.join(".given").join(file), &old).unwrap();
+    fs::remove_file(out.join(".given/.checksums")).unwrap();
     fs::write(out.join(file), old.replace(todo, "self.steps + 1")).unwrap();
     course.course(&["starter", out.to_str().unwrap(), "--update"]).expect(0, &["merged with your changes"]);
 
@@ -244,6 +245,7 @@ fn fix_to_the_doc_comment_of_a_finished_task_merges_without_a_conflict() {
             .unwrap()
             .replace(signature, &format!("{attribute}{signature}"));
         fs::write(out.join(".given").join(file), &given).unwrap();
+        fs::remove_file(out.join(".given/.checksums")).unwrap();
         let own: String =
             given.split_inclusive('\n').filter(|line| !line.contains("// Delete this line")).collect();
         let own = own.replace("todo!(\"Part B: take a step back\")", "self.steps -= 1");
@@ -569,7 +571,7 @@ fn starter_without_original_copies_is_updated_without_data_loss() {
         fs::write(out.join(file), "fn mine() {}\n").unwrap();
     }
     course.course(&["starter", folder, "--add", "02"]).expect(0, &["02-tally", ".replaced/ has backups"]);
-    for file in [".replaced/01-counter/src/lib.rs", "01-counter/src/counter.rs", "01-counter/src/mine.rs"] {
+    for file in [".replaced/1/01-counter/src/lib.rs", "01-counter/src/counter.rs", "01-counter/src/mine.rs"] {
         assert_eq!(read(file), "fn mine() {}\n", "{file}");
     }
     assert_eq!(read("01-counter/src/lib.rs"), given);
@@ -626,4 +628,18 @@ fn starter_gets_the_git_attributes_and_the_instructors_advice_for_assistants() {
     course.write(template, "Our own policy.\n");
     course.course(&["starter", out, "--update"]).expect(0, &[]);
     assert_eq!(read("AGENTS.md"), "Our own policy.\n");
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn check_of_one_starter_builds_only_that_lab() {
+    let course = Fixture::new();
+    course.second_lab();
+    for file in ["02-tally/src/lib.rs", "course/src/main.rs"] {
+        course.write(file, "this does not compile");
+    }
+    course.course(&["check", "01", "--starter"]).expect(0, &["and the starter: no problems found"]);
+
+    course.replace("01-counter/lab.toml", "\"green\"", "\"red\"");
+    course.course(&["check", "01", "--starter"]).expect(1, &["`part_a_begins_at_zero` passes"]);
 }

@@ -143,7 +143,9 @@ fn own_package_survives_each_kind_of_update() {
 fn own_package_survives_a_conflict_in_the_manifest() {
     let class = Class::new(Fixture::new());
     class.shell(&format!("cd 'my labs'; '{CARGO}' new mine; echo '# Mine.' >>Cargo.toml")).expect(0, &[]);
-    class.shell("cd 'my labs'; echo '# Handed out.' >>.given/Cargo.toml").expect(0, &[]);
+    class
+        .shell("cd 'my labs'; echo '# Handed out.' >>.given/Cargo.toml; rm .given/.checksums")
+        .expect(0, &[]);
     let edited = class.own("Cargo.toml");
 
     let update = class.course.course(&["starter", class.path("my labs").to_str().unwrap(), "--update"]);
@@ -328,4 +330,16 @@ fn starter_refuses_every_other_flag() {
         course_in(&class.path("starter"), &[&["starter", "../my labs"], flags].concat())
             .expect_usage_error(&["accepts only `cargo course starter WORKSPACE --update`"]);
     }
+}
+
+#[test]
+fn committed_slip_in_a_copy_does_not_stop_an_upgrade() {
+    let class = Class::new(Fixture::new());
+    class.solve("Part A: count a step", OWN_A);
+    class.shell(&format!("cd 'my labs'; cp {COUNTER} .given/{COUNTER}; git commit -am slip")).expect(0, &[]);
+
+    class.follow(class.upgrade("").expect(0, &["these copies had changed"]));
+
+    class.expect_pull_of_a_fix();
+    assert!(class.own(COUNTER).contains(OWN_A));
 }

@@ -1,7 +1,7 @@
 //! The inputs of `watch`: changes to files, and typed lines.
 
 use super::Event;
-use crate::testing::external;
+use crate::testing::{external, given};
 use anyhow::{Context, Result};
 use course_run::lab::{self, Lab};
 use course_run::workspace::{Workspace, files};
@@ -22,7 +22,7 @@ pub type Sources = BTreeMap<PathBuf, Vec<u8>>;
 pub fn sources(workspace: &Workspace, lab: &Lab, folders: &[lab::Folder]) -> Result<Sources> {
     let manifest = workspace.root.join("Cargo.toml");
     let mut sources = Sources::from([(manifest.clone(), fs::read(manifest)?)]);
-    for lab::Folder { path, .. } in folders {
+    for path in &directories(folders) {
         for file in &files::list_recursive(path)? {
             let is_source = file.ends_with(".rs") || file.ends_with(".toml");
             if is_source || lab.sheet.student_files.contains(file) || external::contains(lab, file) {
@@ -31,6 +31,19 @@ pub fn sources(workspace: &Workspace, lab: &Lab, folders: &[lab::Folder]) -> Res
         }
     }
     Ok(sources)
+}
+
+/// Returns the directories of `folders` and of their copies in `.given/`, where a save causes a warning.
+fn directories(folders: &[lab::Folder]) -> Vec<PathBuf> {
+    let mut directories = Vec::new();
+    for folder in folders {
+        directories.push(folder.path.clone());
+        let copy = folder.path.with_file_name(given::FOLDER).join(&folder.name);
+        if copy.is_dir() {
+            directories.push(copy);
+        }
+    }
+    directories
 }
 
 /// Sends an event for every change under `folders`. Directories are watched instead of files, because many
@@ -61,8 +74,8 @@ pub fn watcher(folders: &[lab::Folder], events: &Sender<Event>) -> Result<Recomm
     };
     let next = "could not watch for file changes; next: rerun with --poll";
     let mut watcher = notify::recommended_watcher(on_event).context(next)?;
-    for folder in folders {
-        watcher.watch(&folder.path, RecursiveMode::Recursive).context(next)?;
+    for directory in directories(folders) {
+        watcher.watch(&directory, RecursiveMode::Recursive).context(next)?;
     }
     Ok(watcher)
 }

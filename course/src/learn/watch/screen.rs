@@ -5,6 +5,7 @@ use crate::autograde::submit;
 use crate::learn::hints::STEPS;
 use crate::learn::next_failure::View;
 use crate::learn::{guide, leftovers, own_parts, practical, primer, progress, skipped};
+use crate::testing::given::checksums;
 use crate::testing::graded::{Graded, Report, Verdict};
 use crate::testing::results::LabResults;
 use crate::testing::{build_advice, compiler, discarded, hang};
@@ -135,7 +136,7 @@ impl Watch<'_> {
     /// while their text is unchanged.
     pub(super) fn show(&self, shown: &mut Shown, request: Request) -> Result<()> {
         shown.hint.suspects = 0;
-        let body = match &shown.screen {
+        let mut body = match &shown.screen {
             None => return Ok(()),
             Some(Screen::NotBuilt(errors)) => format!(
                 "{} does not build, so no test ran:\n\n{}\n{}",
@@ -147,6 +148,8 @@ impl Watch<'_> {
                 self.head(tested) + &self.outcome(tested, &mut shown.hint, request)?
             }
         };
+        body.push_str(&checksums::warning(self.workspace));
+
         // Clear the screen on a terminal. Otherwise, separate screens with a blank line.
         let start = if terminal::supports_ansi(&stdout()) { "\x1b[2J\x1b[H" } else { "\n" };
         let offer = match self.offer {

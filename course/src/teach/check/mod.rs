@@ -35,9 +35,9 @@ use std::fs;
 #[derive(clap::Args)]
 pub struct Args {
     /// Check only this lab, which takes seconds: `7`, `07-paxos` or `paxos` [default: the whole course]
-    #[arg(conflicts_with = "starter")]
     lab: Option<String>,
-    /// Also generate and build the starter, and check that the expected tests fail in it (takes minutes)
+    /// Also generate and build the starter, and check that the expected tests fail in it (takes minutes); with a
+    /// lab, build only that lab
     #[arg(long)]
     starter: bool,
     /// Also check that each part's tests pass without the tasks of later parts, in these labs or in all labs
@@ -131,11 +131,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let primer = if args.lab.is_none() { check_course(&mut linter, &folders, &labs)? } else { None };
 
-    if args.starter {
-        if labs.is_empty() {
-            bail!("{} contains no labs to generate a starter from", workspace.root.display());
-        }
-        starter::check(&mut linter, &labs, primer.as_ref())?;
+    if args.starter && folders.is_empty() {
+        bail!("{} contains no labs to generate a starter from", workspace.root.display());
+    }
+    // A lab that could not be loaded has a finding.
+    let checks_starter = args.starter && !labs.is_empty();
+    if checks_starter {
+        let includes_tool = args.lab.is_none();
+        starter::check(&mut linter, &labs, primer.as_ref(), includes_tool)?;
     }
     if let Some(requested) = &args.parts {
         let requested = requested.iter().map(|lab| lab::find(workspace, lab)).collect::<Result<Vec<_>>>()?;
@@ -158,7 +161,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         show::count(folders.len(), "lab"),
         show::count(labs.iter().map(|lab| lab.tests().count()).sum(), "graded test"),
         show::count(bugs::count(&labs)?, "wrong solution"),
-        if args.starter { ", and the starter" } else { "" },
+        if checks_starter { ", and the starter" } else { "" },
         match findings.len() {
             0 => "no problems found".to_owned(),
             n => show::count(n, "problem"),

@@ -3,6 +3,7 @@
 
 use super::{Checked, Linter};
 use crate::teach::starter::regions::{self, Region, SyntaxError};
+use crate::teach::starter::strays::{self, Marker, Untracked};
 use crate::teach::starter::whole_file;
 use crate::tree;
 use anyhow::Result;
@@ -15,7 +16,10 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
     let sheet = lab.manifest_file();
     let mut tasks = BTreeSet::new();
     let whole_files = whole_file::files(lab);
-    for (path, text) in tree::task_sources(&tree::read_dir(&linter.workspace.root, &lab.folder.name)?, lab) {
+    let ignored = Untracked::ignored(linter.workspace);
+    let mut files = tree::read_dir(&linter.workspace.root, &lab.folder.name)?;
+    files.retain(|path, _| !ignored.contains(path) || lab.student_paths().any(|own| own == *path));
+    for (path, text) in tree::task_sources(&files, lab) {
         let mut file = linter.file(path);
         let relative_path = &path[lab.folder.name.len() + 1..];
         let is_listed_in = |files: &[String]| files.iter().any(|file| file == relative_path);
@@ -73,6 +77,17 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
     }
 
     check_task_references(&mut linter.file(sheet), lab, &tasks);
+    check_stray_markers(linter, lab, &ignored)
+}
+
+/// Reports each marker that would reach students, unless its line already has a finding.
+fn check_stray_markers(linter: &mut Linter, lab: &Lab, ignored: &Untracked) -> Result<()> {
+    for Marker { path, line } in strays::markers(linter.workspace, lab, ignored)? {
+        if !linter.findings.iter().any(|finding| finding.file == path && finding.line == line) {
+            let found = "a solution marker in a file that students would get as it is";
+            linter.file(path).at_line(line, found, "markers in student files only", strays::REMEDY);
+        }
+    }
     Ok(())
 }
 

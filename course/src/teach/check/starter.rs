@@ -5,9 +5,9 @@ use super::{Checked, Linter};
 use crate::learn::solved::Solved;
 use crate::teach::starter;
 use crate::testing::graded::{Report, TestRun, Verdict};
-use crate::tree;
+use crate::{prebuilt, tree};
 use anyhow::Result;
-use course_run::cargo::Build;
+use course_run::cargo::{self, Build};
 use course_run::lab::{Folder, Lab, StarterResult};
 use course_run::show;
 use simnet::text::warn;
@@ -18,11 +18,11 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Generates the starter (the student's workspace, without solutions) for `labs`, builds it and runs its
-/// tests, including those of the primer.
-pub fn check(linter: &mut Linter, labs: &[Lab], primer: Option<&Lab>) -> Result<()> {
+/// tests, including those of the primer. The labs that they import are built only as dependencies.
+pub fn check(linter: &mut Linter, labs: &[Lab], primer: Option<&Lab>, includes_tool: bool) -> Result<()> {
     let workspace = linter.workspace;
     let folders: Vec<Folder> = labs.iter().map(|lab| lab.folder.clone()).collect();
-    let (labs, files) = match starter::derive_for_students(workspace, &folders, &Solved::new(), None) {
+    let (included, files) = match starter::derive_for_students(workspace, &folders, &Solved::new(), None) {
         Ok(derived) => derived,
         Err(error) => {
             let next = "correct it; then: cargo course check --starter";
@@ -41,23 +41,26 @@ pub fn check(linter: &mut Linter, labs: &[Lab], primer: Option<&Lab>) -> Result<
     let target = base.join("target");
     let _lock = crate::teach::bugs::lock(&base, "check --starter")?;
     tree::write(&root, &files)?;
-    builds(&mut linter.file("course/Cargo.toml"), "course", &root, &target)?;
+    prebuilt::fill_with_framework(workspace, &root, &target);
+
+    let included: Vec<Folder> = included.iter().chain(primer).map(|lab| lab.folder.clone()).collect();
+    let flags = cargo::without_debug_info(&included);
+    if includes_tool {
+        builds(&mut linter.file("course/Cargo.toml"), "course", &root, &target, &flags)?;
+    }
     for lab in labs.iter().chain(primer) {
         warn(format_args!("{:>12} {} in {}", "Starter", lab.folder.name, workspace.shown(&root)));
-        check_lab(linter.file(lab.manifest_file()), lab, &root, &target)?;
+        check_lab(linter.file(lab.manifest_file()), lab, &root, &target, &flags)?;
     }
     Ok(())
 }
 
 /// Builds a package of the starter, and returns whether it compiled. Errors and warnings are reported as
 /// findings in `file`.
-fn builds(file: &mut Checked, package: &str, root: &Path, target: &Path) -> Result<bool> {
-    let built = Build { root, target: Some(target), verbose: false }.run(&[
-        "build",
-        "--all-targets",
-        "--package",
-        package,
-    ])?;
+fn builds(file: &mut Checked, package: &str, root: &Path, target: &Path, flags: &[String]) -> Result<bool> {
+    let mut arguments = vec!["build", "--all-targets", "--package", package];
+    arguments.extend(flags.iter().map(String::as_str));
+    let built = Build { root, target: Some(target), verbose: false }.run(&arguments)?;
     if !built.ok {
         let found = format!("the starter does not build:\n{}", built.errors);
         let next = "check the regions in the files that the errors name, or course/src/teach/stub.rs";
@@ -71,13 +74,14 @@ fn builds(file: &mut Checked, package: &str, root: &Path, target: &Path) -> Resu
     Ok(built.ok)
 }
 
-fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, target: &Path) -> Result<()> {
-    if !builds(&mut sheet, &lab.package(), root, target)? {
+fn check_lab(mut sheet: Checked, lab: &Lab, root: &Path, target: &Path, flags: &[String]) -> Result<()> {
+    if !builds(&mut sheet, &lab.package(), root, target, flags)? {
         return Ok(());
     }
 
     let test_run = TestRun {
         target: Some(target),
+        cargo_flags: flags,
         isolated: true,
         limit: Some(TIMEOUT),
         verbose: false,

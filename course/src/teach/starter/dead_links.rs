@@ -2,8 +2,15 @@
 
 use crate::book::render;
 use crate::tree::{File, Tree, resolve};
+use course_run::lab::Folder;
+use course_run::workspace::{Workspace, files};
 use pulldown_cmark::{Event, LinkType, Options, Parser, Tag};
+use simnet::text::warn;
 use std::ops::Range;
+use std::path::Path;
+
+/// What the course's own labs link to, although a starter may lack it. They also link to other labs.
+const OPTIONAL_TARGETS: [&str; 5] = ["UPGRADING.md", "capstone", "docker", "peers", "simnet"];
 
 /// Replaces each link to a file or heading that `tree` lacks with the text of the link.
 ///
@@ -20,6 +27,30 @@ pub fn remove(tree: &mut Tree) {
         }
     }
     tree.extend(pages);
+}
+
+/// Warns about each file, such as a syllabus, to which a lab's page links in the course, but which `starter` lacks.
+pub fn name_unexpected(workspace: &Workspace, starter: &Tree) {
+    for page in starter.keys().filter(|path| is_in_lab(path) && path.ends_with(".md")) {
+        let text = files::read(&workspace.root.join(page)).unwrap_or_default();
+        for event in Parser::new_ext(&text, Options::ENABLE_TABLES) {
+            let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event else {
+                continue;
+            };
+            let Some(path) = resolve(page, dest_url.split('#').next().unwrap_or_default()) else { continue };
+            let is_optional = is_in_lab(&path)
+                || OPTIONAL_TARGETS.iter().any(|target| Path::new(&path).starts_with(target));
+            if !is_optional && !starter.contains_key(&path) && workspace.root.join(&path).is_file() {
+                warn(format_args!(
+                    "warning: {page} links to {path}, which starters omit, so students get no link; next: move the file into the lab, or see docs/teaching/adapting.md"
+                ));
+            }
+        }
+    }
+}
+
+fn is_in_lab(path: &str) -> bool {
+    path.split_once('/').is_some_and(|(folder, _)| Folder::read(Path::new(folder)).is_some())
 }
 
 /// Whether a link from `page` to `target` is broken. URLs are never considered broken.

@@ -198,6 +198,21 @@ pub fn disable_debug_info(manifest: &mut DocumentMut) -> Result<()> {
     Ok(())
 }
 
+/// Turns on debug information for one package in the `dev` profile.
+pub fn enable_debug_info(manifest: &mut DocumentMut, package: &str) -> Result<()> {
+    let settings = ensure_profile(manifest, package)?;
+    settings.insert("debug", value(true));
+    settings.fmt();
+    Ok(())
+}
+
+/// Returns the settings of one package in the `dev` profile, creating them if they are missing.
+fn ensure_profile<'a>(manifest: &'a mut DocumentMut, package: &str) -> Result<&'a mut dyn TableLike> {
+    let overrides = ensure_table(manifest, "profile.dev.package")?;
+    let settings = overrides.entry(package).or_insert(value(InlineTable::new()));
+    settings.as_table_like_mut().context("a package's profile is not a table")
+}
+
 /// Cargo's default for incremental builds. An edit recompiles each codegen unit that it touches, so they must be small.
 const INCREMENTAL_CODEGEN_UNITS: i64 = 256;
 
@@ -205,9 +220,7 @@ const INCREMENTAL_CODEGEN_UNITS: i64 = 256;
 /// repository's builds of them remain valid.
 pub fn build_labs_incrementally(manifest: &mut DocumentMut, labs: &[Folder]) -> Result<()> {
     for lab in labs {
-        let overrides = ensure_table(manifest, "profile.dev.package")?;
-        let package = overrides.entry(&lab.package()).or_insert(value(InlineTable::new()));
-        let settings = package.as_table_like_mut().context("a package's profile is not a table")?;
+        let settings = ensure_profile(manifest, &lab.package())?;
         settings.insert("incremental", value(true));
         settings.insert("codegen-units", value(INCREMENTAL_CODEGEN_UNITS));
         settings.fmt();
@@ -249,6 +262,13 @@ pub fn alias_complete_tool(config: &mut DocumentMut) -> Result<()> {
     {
         *alias = value(command.replace("--package course-run", "--package course"));
     }
+    Ok(())
+}
+
+/// Makes the `cargo course` alias run the tool of the workspace whose manifest is at `manifest_path`.
+pub fn alias_tool_of(config: &mut DocumentMut, manifest_path: &str) -> Result<()> {
+    let command = format!("run --manifest-path {manifest_path} --package course --");
+    ensure_table(config, "alias")?.insert("course", value(command));
     Ok(())
 }
 

@@ -8,6 +8,8 @@ mod outdated;
 pub mod prerequisites;
 mod readme;
 pub mod regions;
+mod rust_tools;
+pub mod strays;
 pub mod subset;
 pub mod unfinished;
 mod unused_dependencies;
@@ -24,6 +26,7 @@ use crate::teach::bugs::variant;
 use crate::teach::exam;
 use crate::testing::{external, given};
 use crate::tree::{self, Tree};
+use crate::update::{COMMIT_FILE, UNKNOWN_COMMIT};
 use anyhow::{Result, bail};
 use course_run::cargo::layout::Layout;
 use course_run::cargo::stale;
@@ -35,6 +38,7 @@ use simnet::text::{quoted, warn};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use strays::Untracked;
 
 /// Arguments of `cargo course starter`.
 #[derive(clap::Args)]
@@ -150,6 +154,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let (labs, mut tree) = derive_for_students(workspace, &requested, &solved, route.as_ref())?;
     ensure_solved_labs_included(&solved, &labs)?;
     warn_about_unsolved_dependencies(workspace, &solved, &labs, route.as_ref())?;
+    strays::name_untracked(workspace, tree.keys());
+    dead_links::name_unexpected(workspace, &tree);
 
     let count = tree.len();
     let pristine_copies = pristine_copies(&tree);
@@ -281,13 +287,13 @@ pub fn ensure_solved_labs_included(solved: &Solved, labs: &[Lab]) -> Result<()> 
     Ok(())
 }
 
-/// Returns the contents of `.given/`: an unmodified copy of every file in the starter.
+/// Returns the contents of `.given/`: an unmodified copy of every file in the starter, and their checksums.
 ///
 /// `cargo course test` uses the copies to warn about changes that grading ignores, and `--update` uses them
 /// as the merge base.
 fn pristine_copies(tree: &Tree) -> Tree {
-    let copied = tree.iter().filter(|(path, _)| *path != "Cargo.lock");
-    copied.map(|(path, file)| (format!("{}/{path}", given::FOLDER), file.clone())).collect()
+    let copies = given::checksums::with_copies_of(tree).into_iter();
+    copies.map(|(path, file)| (format!("{}/{path}", given::FOLDER), file)).collect()
 }
 
 /// Returns the lab to start with: the first requested lab, skipping those that are only dependencies.
@@ -366,23 +372,46 @@ pub fn without_solutions(path: &str, text: String) -> Result<String> {
 
 /// Generates a starter for grading, in memory. Returns the requested labs with their dependencies, and all files.
 pub fn derive(workspace: &Workspace, requested: &[Folder], solved: &Solved) -> Result<(Vec<Lab>, Tree)> {
-    derive_with(workspace, requested, solved, None, None)
+    derive_with(workspace, requested, solved, None, None, &Untracked::default())
 }
 
-/// Like [`derive()`], but the starter includes the primer and `AGENTS.md`, and follows `route` if there is one.
+/// Like [`derive()`], but without [`strays`], for an autograder whose files students can read.
+pub fn derive_for_autograder(workspace: &Workspace, lab: &Folder) -> Result<(Vec<Lab>, Tree)> {
+    let ignored = Untracked::ignored(workspace);
+    let (labs, tree) =
+        derive_with(workspace, std::slice::from_ref(lab), &Solved::new(), None, None, &ignored)?;
+    strays::refuse_markers(workspace, &labs, &ignored)?;
+    Ok((labs, tree))
+}
+
+/// Like [`derive()`], but the starter has no [`strays`], and follows `route` if there is one. It also has the primer,
+/// `AGENTS.md`, the course's commit and the settings for [Rust's tools](rust_tools).
 pub fn derive_for_students(
     workspace: &Workspace,
     requested: &[Folder],
     solved: &Solved,
     route: Option<&Route>,
 ) -> Result<(Vec<Lab>, Tree)> {
-    let (labs, mut tree) =
-        derive_with(workspace, requested, solved, route, primer::find(workspace)?.as_ref())?;
+    let primer = primer::find(workspace)?;
+    let ignored = Untracked::ignored(workspace);
+    let (labs, mut tree) = derive_with(workspace, requested, solved, route, primer.as_ref(), &ignored)?;
+    strays::refuse_markers(workspace, labs.iter().chain(&primer), &ignored)?;
+
+    rust_tools::configure(&mut tree, labs.iter().chain(&primer))?;
+    tree.insert(COMMIT_FILE.to_owned(), format!("{}\n", commit(workspace)).into());
     let template = workspace.root.join(AGENTS_TEMPLATE);
     if template.is_file() {
         tree.insert("AGENTS.md".to_owned(), tree::read_file(&template)?);
     }
     Ok((labs, tree))
+}
+
+/// Returns the course's commit. That of a repository which merely contains the course does not count.
+fn commit(workspace: &Workspace) -> String {
+    match workspace.commit_variable() {
+        Some((_, commit)) if workspace.root.join(".git").exists() => commit,
+        _ => UNKNOWN_COMMIT.to_owned(),
+    }
 }
 
 fn derive_with(
@@ -391,6 +420,7 @@ fn derive_with(
     solved: &Solved,
     route: Option<&Route>,
     primer: Option<&Lab>,
+    ignored: &Untracked,
 ) -> Result<(Vec<Lab>, Tree)> {
     let labs: Vec<Lab> =
         lab::with_imports(workspace, requested)?.into_iter().map(Lab::load).collect::<Result<_>>()?;
@@ -417,6 +447,15 @@ fn derive_with(
     tree.extend(tree::read_existing(&workspace.root, ["docs/explorer.png"])?);
     tree.extend(docker::read(workspace, &labs)?);
     tree.extend(tree::read_existing(&workspace.root, EDITOR_FILES)?);
+    tree.retain(|path, _| !ignored.contains(path));
+    for lab in labs.iter().chain(primer) {
+        if let Some(path) = lab.student_paths().find(|path| ignored.contains(path)) {
+            bail!(
+                "students need {path}, but git ignores it; next: add it to git, or leave its lab out with --lab"
+            );
+        }
+    }
+
     for lab in &labs {
         remove_solution(lab, solved, &mut tree)?;
     }

@@ -15,7 +15,7 @@ const REMEDIES: &str = "To add late work or manual points to such results, use t
 
 /// Returns a paragraph about the update of `existing` to `new`. It is empty if the update outdates no result.
 pub fn summary(workspace: &Workspace, existing: &Workspace, new: &NewStarter) -> Result<String> {
-    let old = read_given(existing)?;
+    let mut old = read_given(existing)?;
     if old.is_empty() {
         let text = format!(
             "The starter had no .given/ to compare with, so earlier grading results may be outdated. {REMEDIES}"
@@ -29,6 +29,8 @@ pub fn summary(workspace: &Workspace, existing: &Workspace, new: &NewStarter) ->
         let Ok(manifest) = tree::text(&old, &lab.manifest_file()) else { continue };
         let earlier =
             Lab { sheet: lab::parse(manifest).unwrap_or_else(|_| lab.sheet.clone()), ..lab.clone() };
+        // Grading does not use this setting, which an older starter lacks. A damaged manifest counts as changed.
+        let _ = super::rust_tools::enable_unit_tests(&mut old, lab, &lab.folder.name);
         if let Some(cause) = cause(workspace, &earlier, lab, &old, &current)? {
             causes.push((cause, lab.short()));
         }

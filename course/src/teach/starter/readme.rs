@@ -62,8 +62,18 @@ const SETUP: &str = "
 You need Rust, a C compiler and git. On Windows, work inside [WSL](https://learn.microsoft.com/windows/wsl/install). You can instead open this folder in its
 [dev container](https://containers.dev) with VS Code or GitHub Codespaces. It also has Docker, Mininet and flatc.
 
-`.vscode/settings.json` gives rust-analyzer a build directory of its own. In another editor, set `cargo.targetDir` to `true`
-in rust-analyzer's settings. Otherwise the tests wait for its checks, and print \"Blocking waiting for file lock\".
+`.vscode/settings.json` has these settings of rust-analyzer. In another editor, set them yourself:
+
+| Setting | Value | Effect |
+|---|---|---|
+| `cargo.targetDir` | `true` | The tests do not wait for the editor's checks, with \"Blocking waiting for file lock\" |
+| `check.workspace` | `false` | A save checks only the lab that you are editing |
+| `check.allTargets` | `false` | A save does not check the tests; set it to `true` while you write your own |
+
+That file and `.ignore` keep the copies in `.given/` and `.replaced/` out of searches. If your editor reads neither, exclude both folders there.
+
+`cargo test` runs any `#[test]` that you add to your files. The labs are built with debug information, so your editor's debugger works;
+see [Using a debugger](docs/debugging.md#using-a-debugger) if it lacks a variable.
 ";
 
 /// Returns the README of a starter whose other files are `tree`. Its examples use `first_lab`.
@@ -185,7 +195,8 @@ This restores a file as it was handed out, and keeps your version under `.replac
 cargo course reset {file}
 ```
 
-The originals are in `.given/`; do not edit them. If a damaged `Cargo.toml` or a missing `src/lib.rs` stops `cargo course` itself, copy that file
+The originals are in `.given/`; do not edit them. If you do by mistake, `watch`, `test` and `submit` say how to undo it.
+If a damaged `Cargo.toml` or a missing `src/lib.rs` stops `cargo course` itself, copy that file
 from there by hand.
 "
     )

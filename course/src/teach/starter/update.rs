@@ -3,7 +3,7 @@
 
 use crate::learn::paths::route;
 use crate::learn::solved::Solved;
-use crate::teach::starter::{self, PathHandout, manifest};
+use crate::teach::starter::{self, PathHandout, dead_links, manifest, strays};
 use crate::update::{self, NewStarter};
 use anyhow::{Context, Result, bail};
 use course_run::lab::{self, Folder, primer};
@@ -68,6 +68,8 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
         starter::derive_for_students(workspace, &requested, &all_solved, route.as_ref())?;
     starter::ensure_solved_labs_included(&all_solved, &labs)?;
     starter::warn_about_unsolved_dependencies(workspace, &all_solved, &labs, route.as_ref())?;
+    strays::name_untracked(workspace, tree.keys());
+    dead_links::name_unexpected(workspace, &tree);
     if assigned_labs.len() == labs.len() {
         assigned_labs.clear();
     }
@@ -75,6 +77,7 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
 
     labs.extend(primer::find(workspace)?);
     let new = NewStarter { files: tree, labs, solved: all_solved };
+    update::changed_copies::undo(&existing, &new.files)?;
     let outdated = super::outdated::summary(workspace, &existing, &new)?;
     let mut page = update::apply(new, &existing, out)? + &outdated;
     let next = match (changes.add.first(), &route) {

@@ -3,9 +3,8 @@
 use super::args::Args;
 use super::execution::seeds;
 use crate::learn::selection::Selection;
-use crate::learn::solved::Solved;
 use crate::teach::grade::args::Autograder;
-use crate::teach::starter::{self, subset};
+use crate::teach::starter::{self, strays, subset};
 use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result, bail};
 use course_run::lab::Lab;
@@ -74,7 +73,8 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
 
 /// Returns a lab's starter: the student files, with their `todo!`s, under `unsolved/`, and the rest under `given/`.
 fn starter_files(workspace: &Workspace, lab: &Lab) -> Result<Tree> {
-    let (labs, starter) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &Solved::new())?;
+    let (labs, starter) = starter::derive_for_autograder(workspace, &lab.folder)?;
+    strays::name_untracked(workspace, starter.keys());
     let student_files: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
 
     let mut files = Tree::new();

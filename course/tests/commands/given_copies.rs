@@ -1,0 +1,120 @@
+//! Tests that an edit in `.given/` is noticed, and loses no work.
+
+use crate::fixture::{self, Fixture, shell};
+use simnet::test_kit::Program;
+use std::fs;
+
+const FILE: &str = "01-counter/src/counter.rs";
+const COPY: &str = ".given/01-counter/src/counter.rs";
+const TODO: &str = "todo!(\"Part A: count a step\")";
+const OWN_CODE: &str = "self.steps += 1; self.steps";
+const MODULE: &str = "01-counter/src/mine.rs";
+
+/// Returns a workspace in which the student has written a task and a module in `.given/`, and then copied both.
+fn workspace_after_a_slip(course: &Fixture) -> Fixture {
+    let student = course.starter();
+    student.replace(COPY, TODO, OWN_CODE);
+    student.replace(FILE, TODO, OWN_CODE);
+    student.write(&format!(".given/{MODULE}"), "// Mine.\n");
+    student.write(MODULE, "// Mine.\n");
+    student
+}
+
+#[test]
+fn update_keeps_the_code_and_restores_the_copy() {
+    let course = Fixture::new();
+    let student = workspace_after_a_slip(&course);
+    student.commit();
+
+    course.update(&student).expect(0, &[COPY, &format!("saved as .replaced/1/{FILE}")]);
+
+    assert!(student.read(FILE).contains(OWN_CODE));
+    assert!(student.path(MODULE).exists());
+    assert!(student.read(COPY).contains(TODO));
+    assert!(student.read(&format!(".replaced/1/{FILE}")).contains(OWN_CODE));
+    shell(student.root(), &format!("git check-ignore .replaced/1/{FILE}")).expect(0, &[]);
+    assert!(!course.update(&student).stdout.contains("warning"));
+}
+
+#[test]
+fn update_without_the_original_adds_a_second_version() {
+    let course = Fixture::new();
+    let student = workspace_after_a_slip(&course);
+    course.replace(FILE, "The counter.", "The fixed counter.");
+
+    course.update(&student).expect(0, &["your file is unchanged"]);
+
+    assert!(student.read(FILE).contains(OWN_CODE));
+    assert!(student.read(&format!("{FILE}.new")).contains("The fixed counter."));
+}
+
+#[test]
+fn update_without_checksums_makes_numbered_backups() {
+    let course = Fixture::new();
+    let student = workspace_after_a_slip(&course);
+    fs::remove_file(student.path(".given/.checksums")).unwrap();
+    student.write(&format!(".replaced/1/{FILE}"), "earlier");
+
+    let update = course.update(&student);
+
+    update.expect(0, &["backups of 2 files"]);
+    assert!(!update.stdout.contains("warning"), "{}", update.stdout);
+    assert_eq!(student.read(&format!(".replaced/1/{FILE}")), "earlier");
+    assert!(student.read(&format!(".replaced/2/{FILE}")).contains(OWN_CODE));
+    assert_eq!(student.read(&format!(".replaced/1/{MODULE}")), "// Mine.\n");
+}
+
+#[test]
+fn line_endings_are_no_change() {
+    let course = Fixture::new();
+    let student = course.starter();
+    student.replace(COPY, "\n", "\r\n");
+    student.replace(".given/.checksums", "\n", "\r\n");
+    course.replace(FILE, "The counter.", "The fixed counter.");
+
+    course.update(&student).expect(0, &["updated 1 file"]);
+
+    assert!(!student.path(".replaced").exists());
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn printed_command_restores_a_committed_copy() {
+    let student = Fixture::new().starter();
+    student.commit();
+    student.replace(COPY, TODO, OWN_CODE);
+    student.commit();
+
+    student.course(&["reset", FILE]).expect_usage_error(&["no longer the original"]);
+    let test = student.course(&["test", "01"]);
+    test.expect(1, &[&format!("the real file, {FILE}")]).expect_narrow();
+
+    let (_, command) = test.stdout.split_once("restore the copy: ").unwrap();
+    shell(student.root(), command).expect(0, &[]);
+    assert!(!student.course(&["test", "01"]).stdout.contains(".given"));
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn submit_writes_an_unverified_archive() {
+    let student = workspace_after_a_slip(&Fixture::new());
+    student.course(&["submit", "01"]).expect(0, &["3 of 6 points", COPY, "unverified"]);
+
+    student.write(".given/01-counter/lab.toml", "damaged");
+    student.course(&["submit", "01"]).expect(2, &[".given/01-counter/lab.toml", "unverified"]);
+    assert!(student.path("target/submit/01-counter.zip").is_file());
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn watch_notices_a_save_in_a_copy() {
+    let student = Fixture::new().starter();
+    let mut watch = Program::start(&mut fixture::command(student.root(), &["watch", "01"]));
+    watch.stdout.wait_for("q: quit");
+
+    student.replace(COPY, TODO, OWN_CODE);
+
+    watch.stdout.wait_for(&format!("the real file, {FILE}"));
+    watch.write_line("q");
+    watch.wait_for_exit();
+}

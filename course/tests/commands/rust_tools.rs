@@ -1,0 +1,113 @@
+//! Tests that Cargo, editors and prints work in a starter as they do in any Rust project.
+
+use crate::fixture::{self, CommandOutput, Fixture};
+use crate::practical::add_practical;
+use serde_json::{Value, json};
+use std::fs;
+use std::process::Command;
+
+const FILE: &str = "01-counter/src/counter.rs";
+const MANIFEST: &str = "01-counter/Cargo.toml";
+const SETTINGS: &str = ".vscode/settings.json";
+
+fn cargo(workspace: &Fixture, directory: &str, arguments: &[&str]) -> CommandOutput {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.current_dir(workspace.path(directory)).args(arguments);
+    fixture::output_of(cargo.env("CARGO_NET_OFFLINE", "true").envs(fixture::OWN_TARGET))
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn own_tests_run_with_debug_information() {
+    let course = Fixture::new();
+    add_practical(&course);
+    course.replace(MANIFEST, "[lib]\n", "[lib]\ntest = false\n");
+    course.replace(
+        "01-counter/tool/Cargo.toml",
+        "[workspace]",
+        "[lib]\ntest = false\n[profile.dev]\ndebug = false\n[workspace]",
+    );
+    let student = course.starter();
+
+    for (directory, file) in [("01-counter", FILE), ("01-counter/tool", "01-counter/tool/src/lib.rs")] {
+        student.write(file, &(student.read(file) + "#[test]\nfn mine() { panic!() }\n"));
+
+        let test = cargo(&student, directory, &["test", "--message-format=json", "mine"]);
+
+        test.expect(101, &["mine ... FAILED", "\"debuginfo\":2"]);
+    }
+    cargo(&student, "01-counter/tool", &["course"]).expect(0, &[]);
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn scoring_builds_without_debug_information() {
+    let course = Fixture::new();
+    course.write(
+        "01-counter/build.rs",
+        r#"fn main() { assert_eq!(std::env::var("DEBUG").unwrap(), "false", "has debug information"); }"#,
+    );
+    let student = course.starter();
+
+    student.course(&["submit", "01"]).expect(0, &["1 of 6 points"]);
+    student.course(&["autograde", "01"]).expect(0, &[]);
+
+    assert!(student.course(&["test", "01"]).stderr.contains("has debug information"));
+}
+
+/// The workspace is from a release without these settings, and the student has edited the lines that get them.
+#[test]
+fn update_keeps_own_settings() {
+    let course = Fixture::new();
+    course.replace(MANIFEST, "[lib]\n", "# No unit tests.\n[lib]\ntest = false\n");
+    course.write(SETTINGS, "{\n  \"old\": 1\n}\n");
+    let student = course.starter();
+    for prefix in ["", ".given/"] {
+        student.write(&format!("{prefix}{MANIFEST}"), &course.read(MANIFEST));
+        student.replace(&format!("{prefix}Cargo.toml"), ", debug = true", "");
+    }
+    for file in [".given/.checksums", ".given/.ignore"] {
+        fs::remove_file(student.path(file)).unwrap();
+    }
+    student.replace("Cargo.toml", "lab-counter = {", "lab-counter = { opt-level = 1,");
+    student.replace(SETTINGS, "1\n", "1,\n  \"both\": \"mine\"\n");
+    student.write(".ignore", "notes\n");
+    course.replace(SETTINGS, "1\n", "1,\n  \"both\": 2,\n  \"new\": 3\n");
+
+    let update = course.update(&student);
+
+    update.expect(0, &[]);
+    assert!(!update.stdout.contains("conflict") && !update.stdout.contains("outdated"), "{}", update.stdout);
+    let settings: Value = serde_json::from_str(&student.read(SETTINGS)).unwrap();
+    assert_eq!(settings, json!({"old": 1, "both": "mine", "new": 3}));
+    assert_eq!(student.read(".ignore"), "/.given/\n/.replaced/\nnotes\n");
+    assert!(
+        student
+            .read("Cargo.toml")
+            .contains("{ opt-level = 1, incremental = true, codegen-units = 256, debug = true }")
+    );
+    assert!(!student.read(MANIFEST).contains("test"));
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn run_shows_bounded_prints_beside_an_intact_report() {
+    let course = Fixture::new();
+    let prints =
+        r#"println!("first"); for _ in 0..5_000 { println!("{:1000}", 1); } print!("last {{\"lab\":\"");"#;
+    course.replace("01-counter/src/main.rs", r#"println!("some talk before");"#, prints);
+    course.replace(
+        "01-counter/src/main.rs",
+        "    std::process::exit(if",
+        "println!(\"{{}}\"); std::process::exit(if",
+    );
+
+    let run = course.course(&["run", "01", "--json"]);
+
+    let report: Value = serde_json::from_str(&run.expect(0, &[]).stdout).unwrap();
+    assert_eq!(report["lab"], "01-counter");
+    for text in ["first\n", "bytes of output omitted", "last {\"lab\":\"{}"] {
+        assert!(run.stderr.contains(text), "{text}");
+    }
+    assert!(run.stderr.len() < 1_200_000, "{} bytes", run.stderr.len());
+}

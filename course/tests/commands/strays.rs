@@ -1,0 +1,86 @@
+//! Tests which of an instructor's files reach students, and that a starter names its commit.
+
+use crate::fixture::Fixture;
+use std::fs;
+
+const SOLUTION: &str = "01-counter/src/counter.rs";
+
+#[test]
+fn copy_of_a_solution_is_refused() {
+    let course = Fixture::new();
+    let student = course.starter();
+    let solution = course.read(SOLUTION);
+    let utf16 = format!("\u{feff}{solution}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+
+    for (path, bytes) in [
+        ("01-counter/src/counter.rs.bak", solution.clone().into_bytes()),
+        ("01-counter/added.patch", solution.replace('\n', "\n+").into_bytes()),
+        ("01-counter/removed.diff", solution.replace('\n', "\n-").into_bytes()),
+        ("01-counter/windows.txt", utf16),
+    ] {
+        fs::write(course.path(path), bytes).unwrap();
+
+        for command in ["starter", "book --out", "grade --package classroom50 --lab 01 --out"] {
+            let arguments: Vec<&str> = command.split(' ').chain(["target/out"]).collect();
+            fs::create_dir_all(course.path("target")).unwrap();
+            course.course(&arguments).expect_usage_error(&[path]);
+            assert!(!course.path("target/out").exists(), "{command}");
+        }
+        course.update(&student).expect_usage_error(&[path]);
+        course.course(&["check", "01"]).expect(1, &[path, "1 problem"]);
+        course.course(&["book", "--solutions"]).expect(0, &[]);
+
+        fs::rename(course.path(path), student.path(path)).unwrap();
+        student.course(&["book"]).expect(0, &[]);
+    }
+}
+
+#[test]
+fn ignored_files_are_omitted_and_untracked_ones_are_named() {
+    let course = Fixture::new();
+    let student = course.starter();
+    course.write(".gitignore", "/target\n*.old\ndrafts/\n");
+    course.replace("01-counter/README.md", "## Outcomes", "[notes](notes.old)\n## Outcomes");
+    course.commit();
+    let ignored = ["01-counter/notes.old", "01-counter/drafts/counter.rs"];
+    for path in ignored {
+        course.write(path, &course.read(SOLUTION));
+    }
+    course.write("01-counter/exam für 2027.toml", "");
+    course.write("private.txt", "");
+
+    let update = course.update(&student);
+    course.course(&["book"]).expect(0, &[]);
+
+    update.expect(0, &[]);
+    assert!(update.stderr.contains("track:\n  01-counter/exam für 2027.toml\nnext"), "{}", update.stderr);
+    for path in ignored {
+        assert!(!student.path(path).exists(), "{path}");
+    }
+    assert!(!course.path("target/book/01-counter/notes.old.html").exists());
+    course.course(&["check"]).expect(0, &[]);
+}
+
+#[test]
+fn omitted_target_of_a_link_is_named() {
+    let course = Fixture::new();
+    course.write("SYLLABUS.md", "# Dates\n");
+    course.replace("01-counter/README.md", "## Outcomes", "[dates](../SYLLABUS.md#dates)\n## Outcomes");
+
+    let update = course.update(&course.starter());
+
+    assert!(update.stderr.contains("01-counter/README.md links to SYLLABUS.md"), "{}", update.stderr);
+}
+
+#[test]
+fn update_prints_both_commits() {
+    let course = Fixture::new();
+    let student = course.starter();
+    assert_eq!(student.read(".course-commit"), "unknown\n");
+    let commit = course.commit();
+
+    let update = course.update(&student);
+
+    update.expect(0, &["all provided files are up to date", &format!("was unknown, is now {commit}\n")]);
+    assert_eq!(student.read(".course-commit").trim(), commit);
+}

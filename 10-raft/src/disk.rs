@@ -154,7 +154,7 @@ impl<S: StateMachine> Member<S> {
         // Panicking during startup leaves the disk unchanged.
         assert!(
             has_other_voters && !self.is_alone,
-            "a log entry on disk is damaged, and no other member can resend it; next: restore a backup or, if the program `raft` wrote it, keep the entries before it with `raft inspect DIR --salvage COPY`"
+            "a log entry on disk is damaged, and no other member can resend it; next: restore a backup or, if the program `raft` or `Replicated` wrote it, keep the entries before it with `raft inspect DIR --salvage COPY`"
         );
 
         // The damaged entry may have overwritten earlier ones, so discard everything after the snapshot.

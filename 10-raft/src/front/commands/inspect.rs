@@ -3,10 +3,10 @@
 use super::{serve, zookeeper};
 use anyhow::{Context, bail, ensure};
 use coordination::tree::Tree;
-use raft::Config;
 use raft::disk::Image;
 use raft::log::{Entry, Position};
 use raft::store::Store;
+use raft::{Config, Encoded, LIBRARY_PROGRAM};
 use serde::de::DeserializeOwned;
 use simnet::StateMachine;
 use simnet::local::cluster::Inspection;
@@ -61,8 +61,10 @@ impl Inspect {
 
         if let Some(copy) = &self.salvage {
             salvage(source, copy).with_context(|| format!("cannot create {}", copy.display()))?;
+            let setting =
+                if is_of_library(&inspection) { "`force_new_cluster`" } else { "--force-new-cluster" };
             print_line(format!(
-                "copied the intact part to {}; next: start the member on it with --force-new-cluster",
+                "copied the intact part to {}; next: start the member on it with {setting}",
                 copy.display()
             ))?;
         }
@@ -147,9 +149,16 @@ fn last_entry(inspection: &Inspection, writes: &[Write]) -> Option<Position> {
     match inspection.program() {
         Some(serve::PROGRAM) => last_entry_of::<Store>(writes),
         Some(zookeeper::PROGRAM) => last_entry_of::<Tree>(writes),
+        // The entries of the library have the same type for every state machine.
+        Some(_) if is_of_library(inspection) => last_entry_of::<Encoded<Store>>(writes),
         Some(_) => None,
         None => last_entry_of::<Store>(writes).or_else(|| last_entry_of::<Tree>(writes)),
     }
+}
+
+/// Returns whether [`raft::Replicated`] wrote the directory.
+fn is_of_library(inspection: &Inspection) -> bool {
+    inspection.program().is_some_and(|program| program.starts_with(LIBRARY_PROGRAM))
 }
 
 /// Decodes `writes` in the formats of `src/disk.rs`.

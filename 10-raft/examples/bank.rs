@@ -29,7 +29,7 @@ enum Command {
 
 impl StateMachine for Bank {
     type Command = Command;
-    /// The account's balance, or the reason why the bank rejects the command. A panic would stop every member.
+    /// The account's balance, or the reason why the bank rejects the command. A panic would stop the cluster.
     type Response = Result<u64, String>;
 
     fn apply(&mut self, command: Command) -> Self::Response {

@@ -252,7 +252,7 @@ impl Influx {
         );
         let path = dir.join("influxdb.conf");
         std::fs::write(&path, settings).expect("a file can be written");
-        // `.ci/run` only unpacks the package, so that no system service is installed.
+        // `.ci/deep` only unpacks the package, so that no system service is installed.
         let unpacked = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/influxdb/usr/bin/influxd");
         let mut command = Command::new(if unpacked.exists() { unpacked } else { "influxd".into() });
         command.arg("-config").arg(path).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());

@@ -17,7 +17,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 /// ```
 ///
 /// The two ends may order their variants and named fields differently. `recv` fails on an unknown variant, an unknown
-/// or missing field, or a value that does not fit its type. It cannot notice reordered elements of a tuple, a missing
+/// or missing field, or a value that does not fit its type, and prints the reason.
+/// It cannot notice reordered elements of a tuple, a missing
 /// field that is an `Option` or has a default, or another type with the same JSON.
 ///
 /// `T` needs both `Serialize` and `Deserialize` at both ends. `send` refuses a value that cannot be decoded again, such
@@ -42,6 +43,13 @@ impl<T: Serialize + DeserializeOwned> Serialize for Json<T> {
 impl<'de, T: Serialize + DeserializeOwned> Deserialize<'de> for Json<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        json::decode(&text).map(Json).map_err(de::Error::custom)
+        match json::decode(&text) {
+            Ok(value) => Ok(Json(value)),
+            Err(error) => {
+                // postcard discards the text of this error, so `recv` cannot return it.
+                simnet::text::warn(format_args!("cannot decode the message {text:.200}: {error}"));
+                Err(de::Error::custom(error))
+            }
+        }
     }
 }

@@ -130,7 +130,8 @@ async fn send_chunks(
     }
 }
 
-/// A large message that is being fetched.
+/// A large message that is being fetched. Read it until [`chunk`](Self::chunk) returns `None`, or drop it, because its
+/// sender's [`leave`](crate::Channels::leave) waits for that.
 #[derive(Debug)]
 pub struct Fetched(pub(crate) Option<Streaming<Chunk>>);
 

@@ -81,7 +81,7 @@ pub enum RecvError {
     Closed,
     /// A message could not be decoded as the receiver's type, and is discarded. The receiver remains usable.
     #[error(
-        "received a message that is not of type {0}; next: use the same type at both ends. It must be inside `Json` if it \
+        "received a message that is not of type {0}; next: use the same type at both ends. A plain type must be put inside `Json` if it \
          has a `serde_json::Value`, or serde's `tag`, `untagged` or `skip_serializing_if`, which postcard cannot decode"
     )]
     Malformed(&'static str),

@@ -17,6 +17,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// The longest pause between two copies of a request, in election timeouts.
 const MAX_BACKOFF_TIMEOUTS: u32 = 8;
+/// The first pause for a membership change, in election timeouts. A leader needs more than one to refuse an unsafe change.
+const CHANGE_TIMEOUTS: u32 = 4;
 /// Within this many election timeouts after the loss of a majority, no member names a leader any more.
 const LEADER_LOSS_TIMEOUTS: u32 = 5;
 
@@ -106,19 +108,29 @@ impl<S: StateMachine<Response: Send>> Requests<S> {
         MAX_WAIT.max(LEADER_LOSS_TIMEOUTS * self.pace.election)
     }
 
-    /// Returns the member's view, or the reason why it accepts no calls.
+    /// Returns the member's view, or the reason why it accepts no new calls.
     pub fn view(&self) -> Result<ClusterView, CallError> {
+        let view = self.view_even_if_excluded()?;
+        if view.is_excluded {
+            return Err(CallError::Refused(format!(
+                "{} is not in the cluster's configuration; next: call `add_member` on a member that is",
+                member_name(self.me)
+            )));
+        }
+        Ok(view)
+    }
+
+    /// Like [`view`](Self::view), for a request in flight. That continues while an excluded member knows a leader, because
+    /// it may be the member's own removal.
+    fn view_for_resend(&self) -> Result<ClusterView, CallError> {
+        let view = self.view_even_if_excluded()?;
+        if view.leader.is_some() { Ok(view) } else { self.view() }
+    }
+
+    fn view_even_if_excluded(&self) -> Result<ClusterView, CallError> {
         let is_runtime_gone = self.health.has_changed().is_err();
         match &*self.health.borrow() {
-            Health::Running(view) if !is_runtime_gone => {
-                if view.is_excluded {
-                    return Err(CallError::Refused(format!(
-                        "{} is not in the cluster's configuration; next: call `add_member` on a member that is",
-                        member_name(self.me)
-                    )));
-                }
-                Ok(*view)
-            }
+            Health::Running(view) if !is_runtime_gone => Ok(*view),
             Health::Failed(reason) => Err(CallError::Stopped(reason.clone())),
             _ => Err(CallError::Stopped(format!("{} was stopped", member_name(self.me)))),
         }
@@ -146,9 +158,14 @@ impl<S: StateMachine<Response: Send>> Requests<S> {
         let has_effect = matches!(ask, Ask::Do { .. } | Ask::Change(_));
         let mut pending = self.register();
         let mut copies = 0_u64;
-        let mut pause = self.pace.election;
+        let first_pause = match ask {
+            Ask::Change(_) => CHANGE_TIMEOUTS * self.pace.election,
+            _ => self.pace.election,
+        };
+        let mut pause = first_pause;
         while !is_cancelled() {
-            let view = match self.view() {
+            let view = if copies == 0 { self.view() } else { self.view_for_resend() };
+            let view = match view {
                 Ok(view) => view,
                 Err(error) if has_effect && copies > 0 => return Err(error.into_unknown()),
                 Err(error) => return Err(error),
@@ -162,7 +179,7 @@ impl<S: StateMachine<Response: Send>> Requests<S> {
             tokio::select! {
                 biased;
                 Ok(reply) = &mut pending.reply => return Ok(Answer { reply, is_ambiguous: has_effect && copies > 1 }),
-                () = self.leader_changed(view) => pause = self.pace.election,
+                () = self.leader_changed(view) => pause = first_pause,
                 () = sleep(pause), if can_be_lost => pause = (2 * pause).min(MAX_BACKOFF_TIMEOUTS * self.pace.election),
             }
         }
@@ -198,3 +215,6 @@ impl<S: StateMachine<Response: Send>> Requests<S> {
         let _ = self.to_member.send(routed).await;
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -45,9 +45,10 @@ fn foreign_member_is_refused_and_stops() {
         foreign[1].data.set_file_name("shop");
         foreign[2].initial_members = Some(2);
         foreign[2].data.set_file_name("smaller");
-        for settings in foreign {
+        let reasons = ["its data directory", "it runs `10-raft library v1 ledger`", "its initial members"];
+        for (settings, reason) in foreign.into_iter().zip(reasons) {
             let member = Handle::start(settings).await.unwrap();
-            assert_error(member.stopped().await, "different cluster than m1 and m2");
+            assert_error(member.stopped().await, &format!("m1 and m2 form another cluster (m1: {reason}"));
         }
 
         assert_eq!(balance(&members[0]).await, Ok(1000));
@@ -83,5 +84,35 @@ fn absent_member_is_not_added() {
         assert_error(member.add_member("m2").await, "not executed: no reply from m2");
 
         assert_eq!(deposit(&member, 1).await, Ok(1));
+    });
+}
+
+#[test]
+fn removal_that_would_lose_the_majority_is_refused() {
+    run(async {
+        let site = Site::new(3);
+        let members = site.start_all().await;
+        members[2].stop().await.unwrap();
+
+        // One of the two leads, and the other follows.
+        for member in &members[..2] {
+            assert_error(member.remove_member("m1").await, "no reply from m3");
+        }
+    });
+}
+
+#[test]
+fn directory_of_another_format_version_is_refused() {
+    run(async {
+        let site = Site::new(1);
+        stop_all(&site.start_all().await).await;
+        let record = site.settings("m1").data.join("cluster.json");
+        let newer = std::fs::read_to_string(&record).unwrap().replace("library v1", "library v2");
+        std::fs::write(record, newer).unwrap();
+
+        assert_error(
+            Handle::start(site.settings("m1")).await,
+            "belongs to m1 of `10-raft library v2 ledger`",
+        );
     });
 }

@@ -370,17 +370,32 @@ impl Gate {
             |peer: &Peer| peer.announced.as_ref().is_some_and(|it| it.claim.identity.tokens.is_empty());
         let counted =
             1 + self.peers.values().filter(|peer| peer.is_refused || !has_no_directory(peer)).count();
-        match &self.directory {
-            Some(directory) if 2 * refused.len() > counted && !self.claim.identity.is_forced => {
-                Err(io::Error::other(format!(
-                    "the data directory {} belongs to a different cluster than {}; next: start this member with the cluster's {}, on its own directory or an empty one. Keep this directory, which may have the only copy of some data",
-                    directory.display(),
-                    refused.join(" and "),
-                    self.word_for_settings()
-                )))
-            }
-            _ => Ok(()),
+        let Some(directory) = &self.directory else { return Ok(()) };
+        if 2 * refused.len() <= counted || self.claim.identity.is_forced {
+            return Ok(());
         }
+
+        let refused = refused.join(" and ");
+        let directory = directory.display();
+        // A library's caller may never see the warnings that give the reason.
+        let problem = match self.first_conflict() {
+            Some(conflict) if self.is_library() => {
+                format!("{refused} form another cluster ({conflict}) than the member on {directory}")
+            }
+            _ => format!("the data directory {directory} belongs to a different cluster than {refused}"),
+        };
+        Err(io::Error::other(format!(
+            "{problem}; next: start this member with the cluster's {}, on its own directory or an empty one. Keep this directory, which may have the only copy of some data",
+            self.word_for_settings()
+        )))
+    }
+
+    /// Returns the name of a refused peer, and the reason.
+    fn first_conflict(&self) -> Option<String> {
+        self.peers.values().find_map(|peer| {
+            let claim = &peer.announced.as_ref()?.claim;
+            Some(format!("{}: {}", claim.member, self.claim.conflict(claim)?))
+        })
     }
 
     /// Takes an envelope from the process. It is dropped if its receiver is refused.

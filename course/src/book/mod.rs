@@ -121,7 +121,9 @@ fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Resu
     let workspace = Workspace::at(resolver.root)?;
     if is_handed_out(&workspace, resolver.audience) {
         teach::omit_ignored(&workspace, &mut images);
-        teach::omit_ignored(&workspace, &mut sources);
+        let mut kept = sources.keys().cloned().collect();
+        teach::omit_ignored(&workspace, &mut kept);
+        sources.retain(|file, _| kept.contains(file));
     }
     for image in images {
         let bytes =

@@ -87,7 +87,8 @@ def browser() -> Browser:
     playwright = sync_playwright().start()
     atexit.register(playwright.stop)
     expect.set_options(timeout=TIMEOUT_MS)
-    return playwright.chromium.launch(executable_path=executable)
+    # Scrollbars take room from the page, as they do for most users.
+    return playwright.chromium.launch(executable_path=executable, ignore_default_args=["--hide-scrollbars"])
 
 
 class PageTest(unittest.TestCase):

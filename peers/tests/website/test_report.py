@@ -14,7 +14,7 @@ WIDE_OUTPUT = "a line that is wider than any window " * 10
 
 
 def write_report() -> Path:
-    """Returns the report of a student who has every verdict, a design document and manual points."""
+    """Returns a report with every verdict, a design document and manual points."""
     manifest = tomllib.loads((ROOT / LAB / "lab.toml").read_text(encoding="utf-8"))
     verdicts = cycle(["passed", "failed", "unwritten", "stopped", "not_run"])
     result = {"points": 0, "said": "", "text": WIDE_OUTPUT, "millis": 1, "cpu_millis": 1}

@@ -12,7 +12,8 @@ UNREADABLE_SLIDES = """() => slides.flatMap((slide, index) => {
 # Returns the numbers of the slides that are wider than the window.
 WIDE_SLIDES = """() => slides.flatMap((_, index) => {
   jump(index);
-  return document.documentElement.scrollWidth > innerWidth ? [index + 1] : [];
+  const { scrollWidth, clientWidth } = document.documentElement;
+  return scrollWidth > clientWidth ? [index + 1] : [];
 })"""
 
 

@@ -101,7 +101,7 @@ class FailingPeers(Case):
 
     def test_long_outage_is_reported_once_and_explains_the_loss(self) -> None:
         flags = "--timeout 100s --file points.lp"
-        # Without a terminal, the programs draw no progress bar, which would block them while nobody reads it.
+        # On a terminal, a progress bar would block the programs until the test reads it.
         pipe = ("bash", "-c", 'exec "$0" "$@" 2> >(cat)')
         publisher = self.start("alpha", f"metrics publish --host alpha -m 750 --every 100ms {flags}", pipe)
         subscriber = self.start("beta", f"metrics subscribe -p alpha {flags}", pipe).expect("joined")

@@ -120,7 +120,7 @@ fn contender_that_is_dropped_in_an_outage_ends() {
     let server = Server::start_on_reserved_port(&[]);
     // The contender's thread owns the client, and with it this sender.
     let (sender, outputs) = channel();
-    let remote = Remote::connect(&server.address, TIMEOUT, move |_| _ = sender.send(())).unwrap();
+    let remote = Remote::connect(&server.address, TIMEOUT, move |_| sender.send(()).unwrap()).unwrap();
     let contender = Leadership::contend_until_dropped(remote, ROOT).unwrap();
     elected(&contender);
 

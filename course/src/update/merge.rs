@@ -400,7 +400,7 @@ impl Merge {
     }
 }
 
-/// Whether a program writes the file at `path`, so that a change to it is nobody's work.
+/// Whether a program writes the file at `path`, so that it is never merged.
 fn is_generated(path: &str) -> bool {
     path == LOCK_FILE || path == COMMIT_FILE
 }

@@ -30,7 +30,7 @@ pub fn is_reusable(stored: &SubmissionScore, upload: &Upload, digest: &str) -> b
 pub fn changed_uploads(book: &Gradebook, given: &Tree, setup_digest: &str) -> Vec<Upload> {
     let mut changed = Vec::new();
     for (number, upload) in (1..).zip(&book.uploads) {
-        warn(format_args!("{:>12} {} ({number} of {})", "Reading", upload.student, book.uploads.len()));
+        warn(format_args!("{:>12} {}, upload {number}/{}", "Reading", upload.student, book.uploads.len()));
         let mut is_current = false;
         // The grading itself reports an upload that cannot be read.
         if let Some(mut stored) = write::stored_score(&book.saved_dir, &upload.student)

@@ -565,7 +565,7 @@ fn remove_solution(lab: &Lab, solved: &Solved, tree: &mut Tree) -> Result<()> {
     let leaked = tree::task_sources(tree, lab).find(|(_, text)| regions::any(text));
     if let Some((path, _)) = leaked {
         bail!(
-            "{path} has a solution region but is not in student_files of {}; next: cargo course check",
+            "{path} has a solution region but is not in student_files of {}; next: list it there, or move it out of the lab",
             lab.manifest_file()
         );
     }

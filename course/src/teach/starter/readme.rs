@@ -49,8 +49,8 @@ Finish by running the git commands that it prints, so that later pulls work, and
 const DISK_SPACE: &str = "
 ## Disk space
 
-Allow 8 GB for a term. Cargo's build directory, `target/`, has about 0.7 GB at first, 2.2 GB once you have worked on each lab of the main
-sequence, and 3.1 GB after the first `submit`. Each practical, your editor's checks and `--release` add builds of their own.
+Allow 12 GB for a term. Cargo's build directory, `target/`, has about 0.7 GB at first, an estimated 4.5 GB once you have worked on each lab of the main
+sequence, and 1 GB more after the first `submit`. Each practical, your editor's checks and `--release` add builds of their own.
 
 `cargo clean` deletes that directory. Your code stays, but the next command builds everything again, and your recorded runs, test results and
 archives in `target/submit/` are gone. `cargo course test LAB` brings the results of a lab back.

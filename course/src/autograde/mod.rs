@@ -65,7 +65,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = Selection::parse(workspace, &args.lab)?.lab;
     let originals = workspace.root.join(given::FOLDER).join(&lab.folder.name);
     if originals.is_dir() {
-        adopt_own_files(workspace, &lab, &OwnFiles::read(&lab, &originals)?)?;
+        adopt_own_files(workspace, &lab, &OwnFiles::read(&lab, &originals, None)?)?;
     }
     given::restore(workspace, &lab)?;
 

@@ -2,6 +2,7 @@
 
 use super::modules::{self, ModuleTree};
 use super::partial_build::Files;
+use crate::testing::given::checksums::Checksums;
 use crate::testing::{external, given};
 use anyhow::{Context, Result};
 use course_run::lab::Lab;
@@ -40,8 +41,16 @@ pub struct OwnFiles {
 
 impl OwnFiles {
     /// Compares the workspace's `lab` with the directory `originals`, which has the lab as it was handed out.
-    pub fn read(lab: &Lab, originals: &Path) -> Result<Self> {
-        let handed_out = read_candidates(lab, originals)?;
+    ///
+    /// With `checksums`, a file is taken whole if its copy in `originals` was added or edited. Grading passes `None`.
+    pub fn read(lab: &Lab, originals: &Path, checksums: Option<&Checksums>) -> Result<Self> {
+        let mut handed_out = read_candidates(lab, originals)?;
+        let mut intact = handed_out.clone();
+        if let Some(checksums) = checksums {
+            handed_out.retain(|file, _| checksums.contains(&lab.file(file)));
+            intact.retain(|file, bytes| checksums.is_original(&lab.file(file), bytes));
+        }
+
         let mut own = read_candidates(lab, &lab.folder.path)?;
         let mut result = OwnFiles::default();
         result.undo_moves(&mut own, &handed_out);
@@ -50,7 +59,7 @@ impl OwnFiles {
         let provided = given::given_files(originals, lab)?;
         let has_program = external::limit(lab).is_some();
         for (file, bytes) in own {
-            let original = handed_out.get(&file);
+            let original = intact.get(&file);
             if external::contains(lab, &file) {
                 if has_program && !original.is_some_and(|original| is_same_text(original, &bytes)) {
                     result.taken.insert(file, bytes);
@@ -68,14 +77,14 @@ impl OwnFiles {
             }
         }
 
-        let mut graded = handed_out.clone();
+        let mut graded = handed_out;
         graded.extend(result.taken.clone());
         let tree = ModuleTree::of(&graded);
         for (file, bytes) in std::mem::take(&mut result.taken) {
             if !file.starts_with("src/") || tree.declares(&file) || lab.sheet.student_files.contains(&file) {
                 result.taken.insert(file, bytes);
             } else if !unit_tests.contains(&file)
-                && !handed_out.get(&file).is_some_and(|original| is_same_text(original, &bytes))
+                && !intact.get(&file).is_some_and(|original| is_same_text(original, &bytes))
             {
                 result.doubts.push(undeclared(&file));
             }

@@ -7,7 +7,7 @@ use crate::learn::own_parts;
 use crate::learn::paths::route::Route;
 use crate::learn::selection::Selection;
 use crate::prebuilt;
-use crate::testing::given::checksums;
+use crate::testing::given::checksums::{self, Checksums};
 use crate::testing::graded::Graded;
 use crate::testing::{discarded, external, given};
 use crate::tree::{self, File, Tree};
@@ -36,8 +36,8 @@ pub struct Args {
 const DESIGN_DOCUMENT: &str = "DESIGN.md";
 
 /// What a changed copy in `.given/` means for the archive.
-const UNVERIFIED: &str = "The points are unverified, because the archive was packed and scored with those copies. \
-    You can upload it, but it may lack your additions to a provided file.";
+const UNVERIFIED: &str = "The points are unverified, because the archive was scored with those copies. \
+    You can upload it, but it lacks any work that is only in a copy.";
 
 /// Writes the archive, and prints its files, its score and the changes that it leaves out. Failing tests do not affect
 /// the exit status.
@@ -68,7 +68,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     // After an error, an earlier archive must not be mistaken for the new one.
     files::prepare_output_path(&archive)?;
 
-    let own = OwnFiles::read(&lab, &originals)?;
+    let own = OwnFiles::read(&lab, &originals, Checksums::read(workspace).as_ref())?;
     let packed = pack(&lab, &own.taken)?;
     tree::write_zip(&archive, &packed).with_context(|| format!("cannot write {}", archive.display()))?;
     let names: String = packed.keys().map(|path| format!("  {path}\n")).collect();

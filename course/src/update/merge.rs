@@ -7,8 +7,8 @@ use crate::learn::solved::Solved;
 use crate::learn::tasks::{self, Task};
 use crate::syntax::todo_with_title;
 use crate::teach;
-use crate::testing::given;
 use crate::testing::given::checksums::{self, Checksums};
+use crate::testing::{external, given};
 use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result};
 use course_run::lab::Lab;
@@ -139,17 +139,17 @@ impl Merge {
         Ok(merge)
     }
 
-    /// Plans a backup of each student file that is overwritten, and of each source file of a lab that is removed.
+    /// Plans a backup of each file of a lab that is removed, and of each overwritten one that can hold a solution.
     /// Without checksums, even a file that equals its copy may have the student's code.
     fn plan_unverified_backups(&mut self, existing: &Workspace, labs: &[Lab]) -> Result<()> {
         for lab in labs {
             let mut paths: Vec<String> = lab.student_paths().collect();
             paths.retain(|path| self.write.contains_key(path));
-            for path in &self.remove {
-                if path.starts_with(&lab.file("")) && path.ends_with(".rs") {
-                    paths.push(path.clone());
-                }
+            for dir in ["src", external::DIR] {
+                let prefix = lab.file(&format!("{dir}/"));
+                paths.extend(self.write.keys().filter(|path| path.starts_with(&prefix)).cloned());
             }
+            paths.extend(self.remove.iter().filter(|path| path.starts_with(&lab.file(""))).cloned());
             self.replaced.extend(tree::read_existing(&existing.root, paths.iter().map(String::as_str))?);
         }
         Ok(())

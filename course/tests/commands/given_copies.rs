@@ -2,21 +2,27 @@
 
 use crate::fixture::{self, Fixture, shell};
 use simnet::test_kit::Program;
-use std::fs;
+use std::{fs, io};
 
 const FILE: &str = "01-counter/src/counter.rs";
 const COPY: &str = ".given/01-counter/src/counter.rs";
 const TODO: &str = "todo!(\"Part A: count a step\")";
 const OWN_CODE: &str = "self.steps += 1; self.steps";
 const MODULE: &str = "01-counter/src/mine.rs";
+const LIB: &str = "01-counter/src/lib.rs";
+
+/// Writes `text` to the file at `path` and to its copy.
+fn write_both(student: &Fixture, path: &str, text: &str) {
+    student.write(path, text);
+    student.write(&format!(".given/{path}"), text);
+}
 
 /// Returns a workspace in which the student has written a task and a module in `.given/`, and then copied both.
 fn workspace_after_a_slip(course: &Fixture) -> Fixture {
     let student = course.starter();
     student.replace(COPY, TODO, OWN_CODE);
     student.replace(FILE, TODO, OWN_CODE);
-    student.write(&format!(".given/{MODULE}"), "// Mine.\n");
-    student.write(MODULE, "// Mine.\n");
+    write_both(&student, MODULE, "// Mine.\n");
     student
 }
 
@@ -65,6 +71,28 @@ fn update_without_checksums_makes_numbered_backups() {
 }
 
 #[test]
+fn update_without_checksums_saves_additions_and_other_files() {
+    let course = Fixture::new();
+    let student = course.starter();
+    fs::remove_file(student.path(".given/.checksums")).unwrap();
+    let lib = format!("{}mod mine;\n", student.read(LIB));
+    let files = [
+        (LIB, lib.as_str()),
+        ("01-counter/DESIGN.md", "My design.\n"),
+        ("01-counter/external/mine.py", "# Mine.\n"),
+    ];
+    for (path, text) in files {
+        write_both(&student, path, text);
+    }
+
+    course.update(&student).expect(0, &["backups of 3 files"]);
+
+    for (path, text) in files {
+        assert_eq!(student.read(&format!(".replaced/1/{path}")), text);
+    }
+}
+
+#[test]
 fn line_endings_are_no_change() {
     let course = Fixture::new();
     let student = course.starter();
@@ -98,7 +126,16 @@ fn printed_command_restores_a_committed_copy() {
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn submit_writes_an_unverified_archive() {
     let student = workspace_after_a_slip(&Fixture::new());
+    write_both(&student, LIB, &format!("{}mod mine;\n", student.read(LIB)));
+
     student.course(&["submit", "01"]).expect(0, &["3 of 6 points", COPY, "unverified"]);
+
+    let bytes = fs::read(student.path("target/submit/01-counter.zip")).unwrap();
+    let mut archive = zip::ZipArchive::new(io::Cursor::new(bytes)).unwrap();
+    for path in [FILE, LIB, MODULE] {
+        let packed = io::read_to_string(archive.by_name(path).expect(path)).unwrap();
+        assert_eq!(packed, student.read(path));
+    }
 
     student.write(".given/01-counter/lab.toml", "damaged");
     student.course(&["submit", "01"]).expect(2, &[".given/01-counter/lab.toml", "unverified"]);

@@ -102,13 +102,15 @@ impl Run<'_> {
         Ok(directory)
     }
 
-    /// Waits for `child` to exit, and passes its handlers' prints on to stderr. Also returns the line with its report.
+    /// Waits for `child` to exit, and passes a simulation's prints on to stderr. Also returns the line with its report.
     fn wait_for_report(&self, mut child: Child) -> io::Result<(Output, Option<String>)> {
         let stdout = BufReader::new(child.stdout.take().expect("stdout is piped"));
+        // In a real world, the binary forwards its nodes' prints to stderr. Its replay only repeats them on stdout.
+        let shows_prints = !self.quiet && *self.world == WorldKind::Sim;
         std::thread::scope(|scope| {
             let waiting = scope.spawn(|| child.wait_with_output());
             let report = prints::read_report(stdout, |printed| {
-                if !self.quiet {
+                if shows_prints {
                     warn(printed);
                 }
             });

@@ -10,7 +10,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// Runs `course-run` in this repository, and returns its stdout and exit status. Both Cargo and the lab's
+/// Runs `course-run` in this repository, and returns its stdout plus stderr, and its exit status. Both Cargo and the lab's
 /// binary are replaced by a script that prints its arguments and exits with status 2.
 fn run_with_stubs(arguments: &[&str]) -> (String, Option<i32>) {
     let script = Path::new(env!("CARGO_TARGET_TMPDIR")).join("prints-its-arguments");
@@ -23,14 +23,23 @@ fn run_with_stubs(arguments: &[&str]) -> (String, Option<i32>) {
     });
     let mut command = Command::new(env!("CARGO_BIN_EXE_course-run"));
     command.args(arguments).env("CARGO", &script).env("COURSE_PROGRAM", &script).env_remove("COURSE_ROOT");
-    let Output { status, stdout, .. } = command.output().unwrap();
-    (String::from_utf8(stdout).unwrap(), status.code())
+    let Output { status, stdout, stderr } = command.output().unwrap();
+    (String::from_utf8([stdout, stderr].concat()).unwrap(), status.code())
 }
 
 #[test]
 fn single_run_starts_the_lab_binary_without_the_full_tool() {
     let (printed, _) = run_with_stubs(&["run", "07", "--seed", "8"]);
-    assert!(printed.starts_with("[run][--on][sim][--json][--seed][8]"), "{printed}");
+    assert!(printed.contains("[run][--on][sim][--json][--seed][8]"), "{printed}");
+}
+
+#[test]
+fn real_world_drops_the_prints_of_the_replay() {
+    let (printed, status) = run_with_stubs(&["run", "07", "--on", "local"]);
+
+    assert_eq!(status, Some(2), "{printed}");
+    assert!(!printed.contains("error"), "the status should be the stub's: {printed}");
+    assert!(!printed.contains("[run]"), "{printed}");
 }
 
 #[test]

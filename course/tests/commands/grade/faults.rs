@@ -9,6 +9,7 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
+use std::sync::mpsc;
 use std::time::Duration;
 
 /// Statements with which a submission waits for [`release`], in a thread with the name that [`is_waiting`] looks for.
@@ -331,7 +332,11 @@ fn early_interruption_says_that_the_old_results_stand() {
     let seeds = class.path("seeds");
     let arguments = ["grade", &class.path("class"), "--out", &class.path("results"), "--seeds", &seeds];
     let mut grader = Program::start(&mut fixture::command(class.course.root(), &arguments));
-    let _writer = File::create(&seeds).unwrap();
+    // Opening a pipe blocks until it has a reader, which never happens if the run exits early.
+    let (sender, opened) = mpsc::channel();
+    std::thread::spawn(move || sender.send(File::create(seeds)));
+    let _writer =
+        opened.recv_timeout(Duration::from_secs(60)).expect("`grade` should open its seeds").unwrap();
 
     grader.signal("INT");
 

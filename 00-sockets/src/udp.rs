@@ -93,6 +93,9 @@ fn connected_socket(server: SocketAddr) -> io::Result<UdpSocket> {
     Ok(socket)
 }
 
+/// Longer timeouts are reduced to this one, so that a deadline cannot overflow.
+const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 24 * 3600);
+
 /// A client of the byte-counting service, which retransmits unanswered requests.
 #[derive(Debug)]
 pub struct CountClient {
@@ -124,6 +127,7 @@ impl CountClient {
     /// # Errors
     /// Fails if no socket can be opened for any of the addresses.
     pub fn at(addresses: Vec<SocketAddr>, timeout: Duration, tries: u32) -> Result<Self, CountError> {
+        let timeout = timeout.min(MAX_TIMEOUT);
         let mut fallbacks = addresses.into_iter();
         let (socket, server) = connect(&mut fallbacks)?;
         Ok(CountClient { socket, server, fallbacks, timeout, tries, sequence: 0, resent: 0 })

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use zeromq::{RepSocket, Socket, SocketRecv, SocketSend};
+use zmq::bounded::{receiver::Receiver, sender::Sender};
 use zmq::joiner::{publisher::Publisher, subscriber::Subscriber};
 use zmq::pirate::client::Client;
 
@@ -71,4 +72,32 @@ async fn dropped_client_ends_its_relay() {
     server.unbind_all().await;
 
     all_tasks_end().await;
+}
+
+#[tokio::test]
+async fn bounded_sender_accepts_the_longest_timeout() {
+    let address = format!("127.0.0.1:{}", reserve_ports(1));
+    let mut receiver = Receiver::bind(&address, 1).await.unwrap();
+    let mut sender = Sender::connect(&address, Duration::MAX).await.unwrap();
+    let body = vec![b"news".to_vec()];
+
+    let (sent, received) = tokio::join!(sender.send(&body), receiver.recv());
+
+    assert_eq!(sent, Ok(()));
+    assert_eq!(received.unwrap(), body);
+}
+
+#[tokio::test]
+async fn broker_client_accepts_the_longest_timeout() {
+    let mut server = RepSocket::new();
+    let address = server.bind("tcp://127.0.0.1:0").await.unwrap().to_string();
+    let mut client = zmq::broker::client::Client::connect(&address, Duration::MAX).await.unwrap();
+    let echo = async {
+        let request = server.recv().await.unwrap();
+        server.send(request).await.unwrap();
+    };
+
+    let (summary, ()) = tokio::join!(client.ask_all(["hello".to_string()], 1, |_| {}), echo);
+
+    assert_eq!(summary.unwrap().answered, 1);
 }

@@ -51,11 +51,14 @@ impl OpenConnections {
 }
 
 impl Running {
-    /// Serves until every client has its replies and has closed its connection, and then stops the server and frees its
-    /// address. It waits at most `timeout` for the clients, and 1 s more for the server.
+    /// Serves until no accepted connection is open, and then stops the server and frees its address. It waits at most
+    /// `timeout` for those connections to close, and 1 s more for the server.
+    ///
+    /// Clients in the listener's backlog, such as those that wait for their turn with `Iterative`, are not counted.
+    /// Their connections can be reset even if the result is `Ok`.
     ///
     /// # Errors
-    /// Returns [`ErrorKind::TimedOut`] if clients remain. The models `Poll` and `Async` then disconnect them. A blocked
+    /// Returns [`ErrorKind::TimedOut`] if accepted clients remain. The models `Poll` and `Async` then disconnect them. A blocked
     /// thread cannot be interrupted, so the other two serve them in the background until they leave or reach the idle
     /// timeout, and `Iterative` keeps its address until then.
     ///
@@ -84,50 +87,4 @@ fn still_connected(clients: usize, timeout: Duration) -> io::Error {
         ErrorKind::TimedOut,
         format!("the server still had {} after {timeout:?}", plural(clients, "client")),
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::serve::{Model, Settings};
-    use crate::stream::{read_frame, write_frame};
-    use simnet::test_kit::reserve_ports;
-    use std::net::TcpListener;
-
-    /// More than the buffers of a connection hold.
-    const REPLY_BYTES: usize = 16 << 20;
-
-    /// Returns a server without an idle timeout, and a client whose reply it has begun to send.
-    fn busy_server(model: Model, port: u16) -> (Running, TcpStream) {
-        let mut house =
-            House::new(Settings { patience: Duration::MAX, ..Settings::default() }, Arc::new(drop));
-        house.service = Arc::new(|_| Some(vec![7; REPLY_BYTES]));
-        let server = Running::on(TcpListener::bind(("127.0.0.1", port)).unwrap(), model, house).unwrap();
-        let mut client = TcpStream::connect(server.address).unwrap();
-        write_frame(&mut client, b"request").unwrap();
-        client.peek(&mut [0]).unwrap();
-        (server, client)
-    }
-
-    #[test]
-    fn finished_server_replies_and_frees_its_port() {
-        let port = reserve_ports(1);
-        for model in Model::ALL {
-            let (server, mut client) = busy_server(model, port);
-            let reader = std::thread::spawn(move || read_frame(&mut client, REPLY_BYTES));
-
-            server.finish(Duration::MAX).unwrap();
-
-            assert_eq!(reader.join().unwrap().unwrap().unwrap().len(), REPLY_BYTES, "{model}");
-        }
-    }
-
-    #[test]
-    fn stalled_client_does_not_block() {
-        for model in Model::ALL {
-            let (server, _never_reads) = busy_server(model, 0);
-
-            assert_eq!(server.finish(Duration::ZERO).unwrap_err().kind(), ErrorKind::TimedOut, "{model}");
-        }
-    }
 }

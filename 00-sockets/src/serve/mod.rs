@@ -281,7 +281,7 @@ fn not_accepted(error: io::Error, house: &House) -> io::Result<Duration> {
 }
 
 /// A server on a background thread, for tests and benchmarks. Dropping it stops the server, and
-/// [`finish`](Self::finish) first lets it serve its clients to the end.
+/// [`finish`](Self::finish) first waits for the clients that it has accepted.
 pub struct Running {
     /// The address that the server listens on.
     pub address: SocketAddr,

@@ -43,6 +43,7 @@ impl Sender {
     /// # Errors
     /// Fails if no receiver responds in time.
     pub async fn connect(endpoint: &str, timeout: Duration) -> Result<Self, EndpointError> {
+        let timeout = timeout.min(crate::MAX_TIMEOUT);
         let mut dealer = Dealer::connect(endpoint, timeout).await?;
         // An envelope with an empty body requests the initial credit.
         let credit_request = Envelope { path: Vec::new(), body: Vec::new() };
@@ -100,7 +101,8 @@ impl Sender {
             if on_the_way == 0 {
                 return Ok(());
             }
-            match timeout_at(Instant::now() + self.patience, self.dealer.recv()).await {
+            let deadline = Instant::now() + self.patience.min(crate::MAX_TIMEOUT);
+            match timeout_at(deadline, self.dealer.recv()).await {
                 Ok(arrival) => self.handle_arrival(arrival),
                 Err(_) => return Err(NotSent::NoCredit { on_the_way }),
             }

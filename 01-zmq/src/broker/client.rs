@@ -84,10 +84,11 @@ impl Client {
     ) -> Result<Summary, ClientError> {
         let mut requests = requests.into_iter().fuse();
         let mut summary = Summary::default();
-        let mut deadline = Instant::now() + self.patience;
+        let timeout = self.patience.min(crate::MAX_TIMEOUT);
+        let mut deadline = Instant::now() + timeout;
         // A server may have crashed with requests in progress. Resending at half of the timeout leaves
         // another server time to answer them.
-        let mut resend_at = deadline - self.patience / 2;
+        let mut resend_at = deadline - timeout / 2;
         loop {
             while self.unanswered.len() < window
                 && let Some(text) = requests.next()
@@ -115,8 +116,8 @@ impl Client {
                         if reply.number != oldest {
                             summary.overtakings += 1;
                         }
-                        deadline = Instant::now() + self.patience;
-                        resend_at = deadline - self.patience / 2;
+                        deadline = Instant::now() + timeout;
+                        resend_at = deadline - timeout / 2;
                         observe(&reply);
                     }
                     None => summary.ignored += 1,

@@ -4,7 +4,7 @@ use super::gate::{JOIN, is_welcome};
 use crate::attach;
 use crate::endpoint::EndpointError;
 use crate::envelope::Frames;
-use crate::relay::{dead_host_note, outbound};
+use crate::relay::{outbound, with_dead_host_note};
 use std::collections::VecDeque;
 use std::time::Duration;
 use thiserror::Error;
@@ -29,7 +29,7 @@ pub enum SubscribeError {
     /// No message arrived within this timeout.
     #[error(
         "nothing was published within {0:?}; {advice}",
-        advice = dead_host_note().as_deref().unwrap_or("is the publisher waiting for other subscribers?")
+        advice = with_dead_host_note("is the publisher waiting for other subscribers?")
     )]
     Silent(Duration),
     /// The socket failed.

@@ -22,10 +22,31 @@ pub(super) fn report(host: IpAddr, opened_at: Instant) {
     ));
 }
 
-/// If a relay of this program has given up on a host, returns a clause that says so. An error about missing messages
-/// shows it in place of its usual advice.
+/// If a relay of this program has given up on a host, returns a clause that says so. The host may have returned since.
 pub fn dead_host_note() -> Option<String> {
     let reported_at = REPORTED_AT.lock().unwrap_or_else(PoisonError::into_inner);
     let (host, _) = reported_at.iter().max_by_key(|(_, at)| **at)?;
     Some(format!("a connection to {host} was lost earlier, while that host was unreachable"))
+}
+
+/// Returns `advice` for an error about missing messages, followed by the [`dead_host_note`] if there is one.
+pub fn with_dead_host_note(advice: &str) -> String {
+    match dead_host_note() {
+        Some(note) => format!("{advice} ({note})"),
+        None => advice.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn note_follows_the_usual_advice() {
+        report(IpAddr::from([127, 0, 0, 1]), Instant::now());
+
+        let advice = with_dead_host_note("is it running?");
+
+        assert!(advice.starts_with("is it running? (a connection to "), "{advice}");
+    }
 }

@@ -39,7 +39,7 @@ pub mod wire;
 
 pub use crate::deprecated::relay::*;
 #[doc(hidden)]
-pub use dead_hosts::dead_host_note;
+pub use dead_hosts::{dead_host_note, with_dead_host_note};
 pub use inbound::Inbound;
 pub use outbound::Outbound;
 

@@ -133,8 +133,7 @@ async fn publish_all(arguments: &Arguments) -> Result<ExitCode> {
     let complete = recorders.finish(&mut stop).await?;
     published?;
     if done < subscribers && ran_to_end {
-        let advice = zmq::relay::dead_host_note()
-            .unwrap_or_else(|| "next: check that the others are running".to_string());
+        let advice = zmq::relay::with_dead_host_note("next: check that the others are running");
         bail!("only {done} of {subscribers} subscribers finished within {timeout:?}; {advice}");
     }
     Ok(stop.status(status_of(complete)))

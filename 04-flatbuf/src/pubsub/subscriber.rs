@@ -25,9 +25,9 @@ pub enum SubscribeError {
     /// No message arrived within this timeout.
     #[error(
         "no message arrived within {0:?}; {advice}",
-        advice = zmq::relay::dead_host_note()
-            .as_deref()
-            .unwrap_or("next: check whether the publisher has exited or is waiting for more subscribers")
+        advice = zmq::relay::with_dead_host_note(
+            "next: check whether the publisher has exited or is waiting for more subscribers"
+        )
     )]
     Silent(Duration),
     /// The publisher was disconnected, because it violated ZeroMQ's wire protocol (ZMTP) or announced a frame

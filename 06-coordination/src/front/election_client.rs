@@ -23,11 +23,10 @@ pub(super) struct ElectionClient {
     pub on_loss: OnLoss,
 }
 
-/// Returns whether a child of the election's root is a contender.
+/// Returns whether a child of the election's root is a contender. The recipe sorts by the number after the last `-`.
 pub(super) fn has_sequence_number(name: &str) -> bool {
-    name.as_bytes()
-        .last_chunk::<SEQUENCE_DIGITS>()
-        .is_some_and(|number| number.iter().all(u8::is_ascii_digit))
+    let Some((_, number)) = name.rsplit_once('-') else { return false };
+    number.len() == SEQUENCE_DIGITS && number.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 impl ElectionClient {

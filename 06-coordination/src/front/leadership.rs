@@ -39,7 +39,7 @@ pub enum LeadershipError {
 
 /// One contender of a leader election. `examples/lead.rs` is a complete program.
 ///
-/// Children of the election's root whose names do not end with a sequence number are ignored, so a leader can publish its
+/// Children of the election's root whose names do not end with `-` and 10 digits are ignored, so a leader can publish its
 /// address in one.
 ///
 /// Do not delete a leader's znode to replace it. If that leader is disconnected, both it and its successor lead for up

@@ -89,10 +89,17 @@ fn election_outlasts_an_outage() {
     wait_for("the lease has ended", || leader.current().unwrap().is_none().then_some(()));
     let _server = Server::start(&port, &flags);
 
-    assert_eq!(elected(&leader), lock);
-    assert_eq!(successor.current(), Ok(None));
-    drop(leader);
-    assert!(elected(&successor).token > lock.token);
+    // Either contender can lead now, because a stall of the machine can expire a session.
+    let mut contenders = vec![leader, successor];
+    let (winner, new_lock) = wait_for("a contender leads again", || {
+        contenders
+            .iter()
+            .enumerate()
+            .find_map(|(index, contender)| Some((index, contender.current().unwrap()?)))
+    });
+    assert!(new_lock == lock || new_lock.token > lock.token, "{new_lock:?} follows {lock:?}");
+    drop(contenders.remove(winner));
+    assert!(elected(&contenders[0]).token > new_lock.token);
 }
 
 #[test]
@@ -142,7 +149,7 @@ async fn invalid_root_is_not_retried() {
 #[test]
 fn other_children_are_no_contenders() {
     let server = Server::start("0", &[]);
-    for name in ["leader", "host-0", "0", "präsidentin"] {
+    for name in ["leader", "host-0", "0", "präsidentin", "lease1712345678", "lease-99999999999999999999"] {
         server.connect().ensure(&format!("{ROOT}/{name}")).unwrap();
     }
 

@@ -6,7 +6,9 @@ use simnet::local::cluster::Membership;
 use simnet::local::node::NodeError;
 use simnet::local::storage::StorageError;
 use simnet::storage::Contents;
+use simnet::text::warn;
 use simnet::{NodeId, StateMachine};
+use std::path::Path;
 
 /// The validated settings of a member.
 pub struct Startup<'a> {
@@ -34,6 +36,20 @@ impl Startup<'_> {
             member = member.alone_from_now_on();
         }
         (member, membership)
+    }
+
+    /// Warns if a new cluster is forced from a `directory` whose journal may have lost entries in a repair.
+    pub fn warn_of_kept_copy(&self, directory: &Path) {
+        let copy = directory.join("journal.damaged");
+        if self.force_new_cluster && copy.exists() {
+            warn(format_args!(
+                "{} may have later entries than the journal, and a forced cluster does not use them; next: if data is \
+                 missing, stop this member and copy its directory to DIR. In DIR, rename `journal.damaged` to `journal` \
+                 and delete `journal.mark`. Then run `raft inspect DIR --salvage COPY` and force a new cluster from \
+                 COPY, which lacks all writes since the repair",
+                copy.display()
+            ));
+        }
     }
 }
 

@@ -110,14 +110,36 @@ fn restarted_survivor_is_salvaged_from_its_copy() {
     let salvaged = cluster.directory.path().join("salvaged");
 
     let report = inspect(&survivor, Some(&salvaged)).unwrap();
-    for line in
-        ["damage: repaired", "discarded: the entries after index 0", "journal.damaged", "--salvage uses it"]
-    {
+    for line in [
+        "damage: repaired or disk replaced",
+        "discarded: the entries after index 0",
+        "journal.damaged",
+        "--salvage uses it",
+    ] {
         assert!(report.contains(line), "{report}");
     }
 
     copy_directory(&salvaged, &survivor);
     cluster.run(0, &["--force-new-cluster"]);
+    assert_eq!(values(&mut cluster.client()), ["v1", "v2", "v3"]);
+}
+
+#[test]
+fn copy_is_salvaged_after_a_forced_start() {
+    let mut cluster = cluster_after_a_repair();
+    let survivor = cluster.folder(0);
+    let salvaged = cluster.directory.path().join("salvaged");
+    cluster.run(0, &["--force-new-cluster"]);
+    cluster.wait_for_log(0, "journal.damaged may have later entries");
+    put(&mut cluster.client(), 6);
+    cluster.kill(0);
+
+    fs::rename(survivor.join("journal.damaged"), survivor.join("journal")).unwrap();
+    fs::remove_file(survivor.join("journal.mark")).unwrap();
+    inspect(&survivor, Some(&salvaged)).unwrap();
+    copy_directory(&salvaged, &survivor);
+    cluster.run(0, &["--force-new-cluster"]);
+
     assert_eq!(values(&mut cluster.client()), ["v1", "v2", "v3"]);
 }
 

@@ -76,7 +76,9 @@ impl Inspect {
 fn describe(inspection: &Inspection, name: &str) -> String {
     let damage = match &inspection.journal.damage {
         Some(damage) => format!("in {name} {damage}"),
-        None if describe_discarded(inspection).is_some() => "repaired, but entries are missing".to_string(),
+        None if describe_discarded(inspection).is_some() => {
+            "repaired or disk replaced, and entries are missing".to_string()
+        }
         None => "none".to_string(),
     };
     format!("damage: {damage}\nlog: {}", describe_log(inspection))

@@ -155,6 +155,12 @@ impl MemberArgs {
             tell_of: None,
         };
 
+        let startup =
+            Startup { program, nodes, initial_count, pace, force_new_cluster: self.force_new_cluster };
+        if let Some(directory) = &data {
+            startup.warn_of_kept_copy(directory);
+        }
+
         let open_gateway = async || {
             let listener = TcpListener::bind(for_clients).await.map_err(|error| {
                 io::Error::new(
@@ -171,8 +177,6 @@ impl MemberArgs {
             Ok(Some(gateway))
         };
 
-        let startup =
-            Startup { program, nodes, initial_count, pace, force_new_cluster: self.force_new_cluster };
         let (member, membership) = startup.create_member();
         let process = node(member.reporting_last_entry(), clients);
 

@@ -78,6 +78,7 @@ impl<S: StateMachine + Send + Sync> Replicated<S> {
         let program = &format!("{LIBRARY_PROGRAM}{service}");
         let startup =
             Startup { program, nodes, initial_count, pace, force_new_cluster: settings.force_new_cluster };
+        startup.warn_of_kept_copy(data);
         let (member, membership) = startup.create_member::<Encoded<S>>();
         let process = Forwarding::new(member.with_admission_control(), NodeId(nodes));
         let mut cluster = Cluster::new();

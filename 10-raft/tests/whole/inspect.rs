@@ -129,9 +129,15 @@ fn copy_is_salvaged_after_a_forced_start() {
     let mut cluster = cluster_after_a_repair();
     let survivor = cluster.folder(0);
     let salvaged = cluster.directory.path().join("salvaged");
+    // The repair has emptied the log, and only a member with a log can force a new cluster.
+    cluster.run_all();
+    put(&mut cluster.client(), 6);
+    cluster.wait_for_journal(0, &encoded_put(6));
+    cluster.kill_all();
+
     cluster.run(0, &["--force-new-cluster"]);
     cluster.wait_for_log(0, "journal.damaged may have later entries");
-    put(&mut cluster.client(), 6);
+    put(&mut cluster.client(), 7);
     cluster.kill(0);
 
     fs::rename(survivor.join("journal.damaged"), survivor.join("journal")).unwrap();

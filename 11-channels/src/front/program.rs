@@ -499,7 +499,7 @@ impl Channels {
     }
 
     /// Closes all endpoints, sends the buffered messages, deregisters from the other nodes, waits for the running
-    /// fetches of its offers, and releases its address and its directory. Offers that nobody has begun to fetch are lost.
+    /// fetches of its offers, and releases its address and its directory. Offers that no receiver has begun to fetch are lost.
     /// Call this before `main` returns, because the node cannot outlive its runtime.
     ///
     /// Returns whether that finished `within` the given time, which it does not if the node has failed. Otherwise the

@@ -23,6 +23,9 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+/// How much of what a node's process prints on stdout is shown.
+const MAX_PRINTED_BYTES: usize = 1 << 20;
+
 /// How long to wait for each node to start listening. Containers start slowly on a busy machine.
 pub(super) const LISTEN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The delay between all nodes listening and the start of the run, during which each node opens its storage.
@@ -342,6 +345,7 @@ impl Launch {
         let names = self.names.clone();
         tokio::spawn(async move {
             let mut stdout = BufReader::new(stdout);
+            let mut printed_bytes = 0;
             while let Some(line) = next_line(&mut stdout).await {
                 if let Some(todo) = Todo::from_child(&line) {
                     let _ = first_todo.set(todo);
@@ -349,7 +353,15 @@ impl Launch {
                 }
 
                 let (printed, content) = split_line(&line);
-                if !printed.is_empty() || content.is_none() {
+                let has_printed = !printed.is_empty() || content.is_none();
+                if has_printed && printed_bytes <= MAX_PRINTED_BYTES {
+                    printed_bytes += printed.len() + 1;
+                    let printed = match printed_bytes {
+                        ..=MAX_PRINTED_BYTES => printed.to_string(),
+                        _ => format!(
+                            "… further prints are omitted, because the limit is {MAX_PRINTED_BYTES} bytes"
+                        ),
+                    };
                     match names.get().and_then(|names| names.get(node.index())) {
                         Some(name) => warn(format_args!("{name}: {printed}")),
                         None => warn(format_args!("node {}: {printed}", node.0)),

@@ -1,4 +1,4 @@
-//! Tests of a follower's writes against a scripted leader, for the replies that a real cluster rarely gives.
+//! Tests of a follower's writes against a scripted leader, for the replies that a real cluster rarely gives. Provided code.
 
 use super::*;
 use crate::front::replicated::calls::Calls;

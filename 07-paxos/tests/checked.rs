@@ -15,7 +15,12 @@ fn check(arguments: &str) -> Output {
 fn states_and_depth(arguments: &str) -> (u64, u64) {
     let output = check(arguments);
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert_eq!(output.status.code(), Some(0), "{arguments}: {text}");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        output.status.success(),
+        "`paxos check {arguments}` ended with {}: {text}{errors}",
+        output.status
+    );
     assert!(text.ends_with("no schedule within these bounds violates an invariant\n"), "{arguments}: {text}");
     let number = |key: &str| {
         let at = text.find(key).unwrap_or_else(|| panic!("no {key} in {text}")) + key.len();

@@ -14,7 +14,8 @@ fn deposits_execute_once_while_the_leader_stops() {
         let leader = members.remove(leader_index(&members[0]).await);
 
         let mut tasks = JoinSet::new();
-        for member in members.iter().cycle().take(TASKS).cloned() {
+        for member in members.iter().cycle().take(TASKS) {
+            let member = member.clone();
             let leader = leader.clone();
             tasks.spawn(async move {
                 let mut balances = Vec::new();

@@ -72,7 +72,8 @@ You need Rust, a C compiler and git. On Windows, work inside [WSL](https://learn
 
 That file and `.ignore` keep the copies in `.given/` and `.replaced/` out of searches. If your editor reads neither, exclude both folders there.
 
-`cargo test` runs any `#[test]` that you add to your files. The labs are built with debug information, so your editor's debugger works;
+`cargo test` runs any `#[test]` that you add to your files. It stops at the first test file that fails, which can be an ungraded one that needs the finished lab, so use
+`--lib` for your own tests, or `--no-fail-fast`. The labs are built with debug information, so your editor's debugger works;
 see [Using a debugger](docs/debugging.md#using-a-debugger) if it lacks a variable.
 ";
 

@@ -334,6 +334,7 @@ fn early_interruption_says_that_the_old_results_stand() {
     let mut grader = Program::start(&mut fixture::command(class.course.root(), &arguments));
     // Opening a pipe blocks until it has a reader, which never happens if the run exits early.
     let (sender, opened) = mpsc::channel();
+    #[allow(clippy::disallowed_methods, reason = "opening a FIFO has no timeout of its own")]
     std::thread::spawn(move || sender.send(File::create(seeds)));
     let _writer =
         opened.recv_timeout(Duration::from_secs(60)).expect("`grade` should open its seeds").unwrap();

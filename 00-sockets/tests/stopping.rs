@@ -1,5 +1,7 @@
 //! Tests that servers stop cleanly, and that any timeout is valid.
 
+#![allow(clippy::disallowed_methods, reason = "the clients use blocking sockets")]
+
 use simnet::test_kit::reserve_ports;
 use sockets::datagram::Counter;
 use sockets::serve::{House, Model, Running, Settings};

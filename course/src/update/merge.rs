@@ -79,6 +79,8 @@ pub struct Merge {
     kept: Vec<String>,
     /// The previous contents of the files that get a [`backup`], because they may contain a student's changes.
     replaced: Tree,
+    /// Likewise for the files that get a backup only because there are no checksums.
+    unverified: Tree,
     /// The files in which changes by the course and by the student were merged cleanly.
     merged_cleanly: Vec<String>,
     /// One message for each file with conflicting changes, which names the `.new` or `.mine` file.
@@ -150,7 +152,8 @@ impl Merge {
                 paths.extend(self.write.keys().filter(|path| path.starts_with(&prefix)).cloned());
             }
             paths.extend(self.remove.iter().filter(|path| path.starts_with(&lab.file(""))).cloned());
-            self.replaced.extend(tree::read_existing(&existing.root, paths.iter().map(String::as_str))?);
+            paths.retain(|path| !self.replaced.contains_key(path));
+            self.unverified.extend(tree::read_existing(&existing.root, paths.iter().map(String::as_str))?);
         }
         Ok(())
     }
@@ -355,6 +358,9 @@ impl Merge {
         for (path, file) in &self.replaced {
             backup::save(existing, path, file)?;
         }
+        for (path, file) in &self.unverified {
+            backup::save_in(backup::UNVERIFIED_FOLDER, existing, path, file)?;
+        }
         for path in &self.remove {
             let path = existing.root.join(path);
             if path.is_file() {
@@ -382,6 +388,13 @@ impl Merge {
             summary.push_str(&format!(
                 "  {}/ has backups of {files}; check them for changes of your own\n",
                 backup::FOLDER
+            ));
+        }
+        if !self.unverified.is_empty() {
+            let files = show::count(self.unverified.len(), "file");
+            summary.push_str(&format!(
+                "  {}/ has backups of {files}; if you miss any code, look there before `cargo clean`\n",
+                backup::UNVERIFIED_FOLDER
             ));
         }
         summary.push_str(&self.conflicts.concat());

@@ -59,15 +59,15 @@ fn update_without_checksums_makes_numbered_backups() {
     let course = Fixture::new();
     let student = workspace_after_a_slip(&course);
     fs::remove_file(student.path(".given/.checksums")).unwrap();
-    student.write(&format!(".replaced/1/{FILE}"), "earlier");
+    student.write(&format!("target/replaced/1/{FILE}"), "earlier");
 
     let update = course.update(&student);
 
     update.expect(0, &["backups of 2 files"]);
     assert!(!update.stdout.contains("warning"), "{}", update.stdout);
-    assert_eq!(student.read(&format!(".replaced/1/{FILE}")), "earlier");
-    assert!(student.read(&format!(".replaced/2/{FILE}")).contains(OWN_CODE));
-    assert_eq!(student.read(&format!(".replaced/1/{MODULE}")), "// Mine.\n");
+    assert_eq!(student.read(&format!("target/replaced/1/{FILE}")), "earlier");
+    assert!(student.read(&format!("target/replaced/2/{FILE}")).contains(OWN_CODE));
+    assert_eq!(student.read(&format!("target/replaced/1/{MODULE}")), "// Mine.\n");
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn update_without_checksums_saves_additions_and_other_files() {
     course.update(&student).expect(0, &["backups of 3 files"]);
 
     for (path, text) in files {
-        assert_eq!(student.read(&format!(".replaced/1/{path}")), text);
+        assert_eq!(student.read(&format!("target/replaced/1/{path}")), text);
     }
 }
 

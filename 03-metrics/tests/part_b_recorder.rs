@@ -14,7 +14,7 @@ use metrics::{
     Delivered, Drain, MemorySink, Options, Point, Recorder, Sink, SinkError, Summary, Taken, Value,
 };
 use simnet::rule::{expect, expect_ok, expect_that};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -52,10 +52,10 @@ fn without_blocking<T: Send + 'static>(
     });
     match result_rx.recv_timeout(TIMEOUT) {
         Ok(done) => done,
-        Err(_) if thread.is_finished() => {
+        Err(RecvTimeoutError::Disconnected) => {
             std::panic::resume_unwind(thread.join().expect_err("the thread should have panicked"))
         }
-        Err(_) => timed_out(rule, &format!("{function} to return")),
+        Err(RecvTimeoutError::Timeout) => timed_out(rule, &format!("{function} to return")),
     }
 }
 
@@ -376,9 +376,16 @@ fn part_b_a_sink_that_hangs_stops_nobody() {
     let (recorder, drain) =
         Recorder::start(BlockingSink { blocked_tx, release, held: false, inner: inner.clone() }, options(10));
     recorder.point(point(0));
-    if blocked_rx.recv_timeout(TIMEOUT).is_err() {
-        let awaited = "the background thread to take the point from the queue and write it to the sink";
-        timed_out("the background thread takes an offered point", awaited);
+    match blocked_rx.recv_timeout(TIMEOUT) {
+        Ok(()) => {}
+        Err(RecvTimeoutError::Disconnected) => {
+            finish(drain);
+            unreachable!("only a panic drops the sink this early, and `finish` propagates it");
+        }
+        Err(RecvTimeoutError::Timeout) => {
+            let awaited = "the background thread to take the point from the queue and write it to the sink";
+            timed_out("the background thread takes an offered point", awaited);
+        }
     }
     let offers = recorder.clone();
     let room = without_blocking(

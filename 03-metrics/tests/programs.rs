@@ -776,6 +776,16 @@ fn report_counts_points_without_a_timestamp_or_number() {
 }
 
 #[test]
+fn report_distinguishes_missing_field_from_missing_timestamp() {
+    let timed = "delivery size=1i 1790000000000000000\n";
+    let (output, _) = reported(timed, &[]);
+    assert!(output[0].starts_with("error: no numeric field `latency_ns`"), "{output:?}");
+
+    let (output, _) = reported(&format!("{timed}delivery latency_ns=1i\n"), &[]);
+    assert!(output[0].contains("has both a timestamp and a numeric field `latency_ns`"), "{output:?}");
+}
+
+#[test]
 fn report_refuses_too_many_windows() {
     let line = |second: u64| {
         format!("delivery,topic=a latency_ns=1i {}\n", (1_790_000_000 + second) * 1_000_000_000)
@@ -921,8 +931,7 @@ fn flags_take_precedence_over_environment_variables() {
 fn flags_that_have_no_effect_are_reported() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     std::fs::write(dir.path().join("one.toml"), "messages = 1").expect("a file");
-    let publish =
-        ["publish", "--port", "0", "--clock-port", "0", "--timeout", "1ms", "--gzip", "--size", "1"];
+    let publish = ["publish", "--port", "0", "--clock-port", "0", "--timeout", "1ms", "--gzip"];
     let run = ["run", "--on", "local", "--experiment", "one.toml", "--trace", "run.jsonl"];
     std::fs::write(dir.path().join("one.lp"), "delivery latency_ns=1i 1\n").expect("a file");
     let whole_address =
@@ -931,7 +940,6 @@ fn flags_that_have_no_effect_are_reported() {
         ["send", "one.lp", "--url", "http://127.0.0.1:1", "--token", "a", "--token-file", "missing"];
     for (args, warning) in [
         (&publish[..], "ignoring the database flags"),
-        (&publish, "warning: ignoring --size"),
         (&run, "warning: ignoring --trace"),
         (&whole_address, "warning: ignoring --port"),
         (&whole_address, "warning: ignoring --clock-port"),
@@ -942,6 +950,37 @@ fn flags_that_have_no_effect_are_reported() {
         let (output, _) = start_in(dir.path(), args, &[]).finish();
         assert!(output.iter().any(|line| line.starts_with(warning)), "metrics {args:?} printed {output:?}");
     }
+}
+
+/// The header has 18 bytes, so a name of 46 bytes fills a message of the default size.
+#[test]
+fn publisher_warns_if_messages_exceed_the_size() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let publish = ["publish", "--port", "0", "--clock-port", "0", "--timeout", "1ms"];
+    for (flags, expected) in [
+        (["--size", "1"], Some("22 bytes instead of 1")),
+        (["--name", &"n".repeat(47)], Some("65 bytes instead of 64")),
+        (["--name", &"n".repeat(46)], None),
+    ] {
+        let (output, _) = start_in(dir.path(), &[&publish[..], &flags].concat(), &[]).finish();
+
+        let warning = output.iter().find_map(|line| line.strip_prefix("warning: each message has "));
+        assert_eq!(warning.and_then(|text| text.split(',').next()), expected, "{flags:?}: {output:?}");
+    }
+}
+
+/// The header has 18 bytes, and the name `pub1` has 4.
+#[test]
+fn run_counts_the_bytes_that_were_sent() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join("tiny.toml"), "messages = 1\nsize = 1").expect("a file");
+
+    let run = ["run", "--on", "local", "--experiment", "tiny.toml", "--json"];
+    let (output, _) = start_in(dir.path(), &run, &[]).finish();
+
+    let report: Value =
+        output.iter().find_map(|line| serde_json::from_str(line).ok()).expect("a JSON object");
+    assert_eq!(report["messages"]["Sample"]["bytes"], 22, "{report}");
 }
 
 #[test]

@@ -214,7 +214,10 @@ impl Programs for Roles {
         }
 
         let count = self.messages * clients.len() as u64;
-        summary.messages.insert("Sample", Count { count, bytes: count * self.size as u64 });
+        // A sample is larger than `size` if its header and the publisher's name do not fit.
+        let publisher = Self::SERVER.to_string();
+        let sample = Sample { end: false, number: 1, sent_ns: 0, publisher, size: self.size };
+        summary.messages.insert("Sample", Count { count, bytes: count * sample.to_bytes().len() as u64 });
         summary
     }
 

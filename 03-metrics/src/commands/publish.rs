@@ -29,8 +29,6 @@ const PROGRAM: &str = "publish";
 const PORT: u16 = 5556;
 /// The default port of the time service.
 const CLOCK_PORT: u16 = 5557;
-/// The default size of a message.
-const SIZE_BYTES: usize = 64;
 /// How long to wait for subscribers to finish after an interrupted or failed run.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -59,8 +57,8 @@ pub struct Arguments {
     /// The interval between messages; 0us publishes as fast as possible.
     #[arg(long, default_value = "0us")]
     every: Micros,
-    /// The size of each message, in bytes.
-    #[arg(long, default_value_t = SIZE_BYTES)]
+    /// The size of each message, in bytes. A message has at least 18 bytes plus the length of --name.
+    #[arg(long, default_value_t = 64)]
     size: usize,
     /// How many subscribers to wait for, before the first message and after the last.
     #[arg(long, default_value_t = 1)]
@@ -93,9 +91,10 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
 
     let unpadded = Sample { end: false, number: 1, sent_ns: 0, publisher: arguments.name.clone(), size: 0 };
     let min_bytes = unpadded.to_bytes().len();
-    if arguments.size != SIZE_BYTES && arguments.size < min_bytes {
+    if arguments.size < min_bytes {
         warn(format_args!(
-            "warning: ignoring --size, because the header and the name need {min_bytes} bytes"
+            "warning: each message has {min_bytes} bytes instead of {}, because its header and the name need that many",
+            arguments.size
         ));
     }
     block_on(publish_all(arguments))

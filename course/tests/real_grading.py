@@ -247,21 +247,34 @@ def check_untouched_pipe(lab: Lab, workspace: Path) -> None:
     grading_pipe.check_first_failure(lab, workspace)
 
 
-def check_half_solved_pipe(lab: Lab, workspace: Path) -> None:
-    """Scores an archive with Parts A and B, also once a unit test of the student's does not compile."""
-    archive = SCRATCH / "half-solved.zip"
-    solved = solved_sources(lab, "b")
+def pack(name: str, lab: Lab, source: Path, files: list[str]) -> Path:
+    """Returns a new archive with `files` of the lab's directory `source`, dated 1980 as by `submit`."""
+    archive = SCRATCH / name
     with zipfile.ZipFile(archive, "w") as packed:
-        for file in lab.config["student_files"]:
-            # These entries are dated 1980, like those of `submit`.
-            packed.writestr(zipfile.ZipInfo(f"{lab.directory}/{file}"), (solved / file).read_bytes())
+        for file in files:
+            packed.writestr(zipfile.ZipInfo(f"{lab.directory}/{file}"), (source / file).read_bytes())
+    return archive
 
-    grading_pipe.unpack(archive, workspace)
+
+def check_half_solved_pipe(lab: Lab, workspace: Path) -> None:
+    """Scores an archive with Parts A and B, also with a broken unit test, and then the next student's."""
+    files = lab.config["student_files"]
+    half_solved = pack("half-solved.zip", lab, solved_sources(lab, "b"), files)
+    # This archive replaces only one file, so the guide's command must restore any others.
+    untouched = pack("untouched.zip", lab, workspace / lab.directory, files[:1])
+
+    grading_pipe.unpack(half_solved, workspace)
     grading_pipe.compare_with_test(lab, workspace, {"a", "b"})
 
-    with (workspace / lab.directory / lab.config["student_files"][0]).open("a", encoding="utf-8") as source:
+    with (workspace / lab.directory / files[0]).open("a", encoding="utf-8") as source:
         source.write("#[test]\nfn mine() { former_helper() }\n")
     grading_pipe.run_pipe(grading_pipe.PIPE, lab, f"{lab.number}:a-b", workspace).expect()
+
+    grading_pipe.unpack(untouched, workspace)
+    result = grading_pipe.run_pipe(grading_pipe.PIPE, lab, lab.number, workspace)
+    expected = starter_points_of(set(lab.parts))
+    if grading_pipe.points_in(result) != expected:
+        raise result.failure(f"the {expected} points of an untouched lab")
 
 
 def check_pipes(numbers: list[str], report: Report) -> None:

@@ -563,7 +563,7 @@ fn subscriber_never_advises_cutting_a_prefix_off() {
     expect_status("the subscriber gives up", 2, status, &output);
     let text = output.concat();
     assert!(text.contains("the last because a vtable") && !text.contains("remove"), "{:?}", output.last());
-    assert!(text.contains("next: check the publisher's address"), "{:?}", output.last());
+    assert!(text.ends_with("next: check the publisher's address"), "{:?}", output.last());
 }
 
 #[test]

@@ -93,7 +93,8 @@ pub fn publish(arguments: &Arguments) -> Result<ExitCode> {
     let min_bytes = unpadded.to_bytes().len();
     if arguments.size < min_bytes {
         warn(format_args!(
-            "warning: each message has {min_bytes} bytes instead of {}, because its header and the name need that many",
+            "warning: each message has {min_bytes} bytes instead of {}, because its header and the name need that many; \
+             next: raise --size, or shorten --name",
             arguments.size
         ));
     }

@@ -964,6 +964,7 @@ fn publisher_warns_if_messages_exceed_the_size() {
     ] {
         let (output, _) = start_in(dir.path(), &[&publish[..], &flags].concat(), &[]).finish();
 
+        assert!(output.iter().any(|line| line.starts_with("publishing on")), "{flags:?}: {output:?}");
         let warning = output.iter().find_map(|line| line.strip_prefix("warning: each message has "));
         assert_eq!(warning.and_then(|text| text.split(',').next()), expected, "{flags:?}: {output:?}");
     }

@@ -180,6 +180,7 @@ pub(crate) fn end_of_whole_lines(file: &mut File) -> io::Result<(u64, u64)> {
 }
 
 /// Returns the length of the longest prefix of `bytes` that ends with `\n`, or `None` if there is no `\n`.
+/// The bytes need not be UTF-8, because a crash or a block boundary can split a character.
 pub fn whole_lines(bytes: &[u8]) -> Option<usize> {
     // solution: begin — Part C: find the end of the last complete line
     bytes.iter().rposition(|byte| *byte == b'\n').map(|at| at + 1)

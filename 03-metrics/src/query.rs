@@ -49,8 +49,9 @@ impl Query {
     /// Returns whether `point` matches the measurement, every tag of the filter, and the half-open time
     /// range.
     ///
-    /// A condition that is `None` or empty matches every point. A missing tag counts as an empty value. A
-    /// point without a timestamp matches only if both ends of the range are `None`.
+    /// A condition that is `None` matches every point, and so does an empty filter. Names and values must be
+    /// equal, including their case, and a missing tag counts as an empty value. A point without a timestamp
+    /// matches only if both ends of the range are `None`.
     pub fn takes(&self, point: &Point) -> bool {
         // solution: begin — Part C: filter points
         let measurement = self.measurement.as_deref().is_none_or(|name| name == point.measurement());

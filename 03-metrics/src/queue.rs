@@ -88,7 +88,8 @@ impl<T> Offer<T> {
 }
 
 impl<T> Take<T> {
-    /// Dequeues up to `max_items` items (at least 1) in FIFO order, and leaves the rest in the queue.
+    /// Dequeues up to `max_items` items in FIFO order, and leaves the rest in the queue. A `max_items` of 0
+    /// counts as 1.
     ///
     /// It blocks for up to `wait` until the first item arrives, but does not wait for further items. Returns
     /// an empty vector after the full `wait`, or once the queue is empty and has no senders.

@@ -5,7 +5,8 @@ mod labeled;
 use labeled::expect_labeled;
 use metrics::line::escape::{escape, unescape};
 use metrics::line::{
-    Element, LineError, MAX_LINE_BYTES, MAX_TEXT_BYTES, Precision, number, parse, parse_in, write, write_in,
+    Element, KEY_SEPARATOR_BYTES, LineError, MAX_KEY_BYTES, MAX_LINE_BYTES, MAX_TEXT_BYTES, Precision,
+    number, parse, parse_in, write, write_in,
 };
 use metrics::{Point, Value};
 use proptest::prelude::*;
@@ -43,6 +44,15 @@ fn part_a_each_element_has_its_own_escapes() {
         r#"'"ü🚀#"#.to_string(),
         escaped(r#"'"ü🚀#"#, Element::TagValue),
     );
+
+    for element in [Element::Measurement, Element::TagKey, Element::TagValue, Element::FieldKey] {
+        let text = "#\"'\t\u{a0}_";
+        expect(
+            format!("other characters are not escaped in a {element}"),
+            text.to_string(),
+            escaped(text, element),
+        );
+    }
 }
 
 /// Backslashes survive encoding, and are parsed as in the specification's table.
@@ -52,7 +62,9 @@ fn part_a_a_backslash_is_doubled_only_where_it_would_escape() {
     for (text, line) in
         [(r"C:\temp", r"C:\temp"), (r"\\", r"\\\\"), (r"a\", r"a\\"), (r"a\,b", r"a\\\,b"), (r"\ ", r"\\\ ")]
     {
-        expect(format!("{rule}; input `{text}`"), line.to_string(), escaped(text, Element::TagValue));
+        for element in [Element::Measurement, Element::TagKey, Element::TagValue, Element::FieldKey] {
+            expect(format!("{rule}; {element} `{text}`"), line.to_string(), escaped(text, element));
+        }
     }
     // The specification's table of how many backslashes are written, and how many are read.
     for (written, read) in [(1, 1), (2, 1), (3, 2), (4, 2), (5, 3), (6, 3)] {
@@ -81,6 +93,12 @@ fn part_a_an_element_ends_at_the_first_character_that_means_something() {
         (r#"C:\\" 5"#, Element::Text, r"C:\", 4),
         ("all", Element::FieldKey, "all", 3),
         ("", Element::FieldKey, "", 0),
+        (",a", Element::TagValue, "", 0),
+        ("ü🚀,a", Element::TagValue, "ü🚀", 6),
+        (r"a\ ü", Element::TagValue, "a ü", 5),
+        (r#"a\"b c"#, Element::TagValue, r#"a\"b"#, 4),
+        (r#"C:\temp\new" 5"#, Element::Text, r"C:\temp\new", 11),
+        (r#"a\,b" 5"#, Element::Text, r"a\,b", 4),
     ] {
         expect_labeled(
             format!("{rule}; {element} in `{rest}`"),
@@ -110,6 +128,9 @@ fn part_a_values_are_read_as_the_specification_lists_them() {
         ("-9223372036854775808i", Value::Integer(i64::MIN)),
         ("9223372036854775807i", Value::Integer(i64::MAX)),
         ("0u", Value::Unsigned(0)),
+        ("0i", Value::Integer(0)),
+        ("9007199254740993i", Value::Integer((1 << 53) + 1)),
+        ("9007199254740993u", Value::Unsigned((1 << 53) + 1)),
         ("18446744073709551615u", Value::Unsigned(u64::MAX)),
     ] {
         expect(rule(text), Some(value), number::parse(text));
@@ -145,6 +166,17 @@ fn part_a_what_is_no_value_is_refused() {
         "1e999",
         "1ii",
         "1 ",
+        " 1",
+        "1uu",
+        "1I",
+        "1U",
+        "--1i",
+        "-9223372036854775809i",
+        "-1e999",
+        "1e",
+        "tr",
+        "falsey",
+        "1ü",
     ] {
         expect(format!("`{text}` is not a valid value"), None, number::parse(text));
     }
@@ -153,7 +185,7 @@ fn part_a_what_is_no_value_is_refused() {
 /// Finite floats survive encoding and parsing bit for bit; NaN and the infinities are rejected.
 #[test]
 fn part_a_a_float_is_written_so_that_it_is_read_as_itself() {
-    for value in [
+    let examples = [
         0.0,
         -0.0,
         1.0,
@@ -169,7 +201,12 @@ fn part_a_a_float_is_written_so_that_it_is_read_as_itself() {
         f64::MIN_POSITIVE,
         5e-324,
         1.0 / 3.0,
-    ] {
+    ];
+    // At each magnitude, a negative number with 17 digits has the longest text.
+    let longest =
+        (-40..=40).map(|exponent| format!("-1.2345678901234567e{exponent}").parse::<f64>().expect("a float"));
+
+    for value in examples.into_iter().chain(longest) {
         let text = expect_ok("a finite float can be formatted", "its text", number::float(value, "f"));
         let read = number::parse(&text);
         let is_identical = matches!(read, Some(Value::Float(read)) if read.to_bits() == value.to_bits());
@@ -221,6 +258,31 @@ fn part_a_a_time_is_what_its_precision_says() {
         Ok(-2),
         Seconds.from_ns(-2_000_000_000),
     );
+
+    for (precision, time_ns, time) in [
+        (Milliseconds, -1_000_001, -2),
+        (Microseconds, -1, -1),
+        (Nanoseconds, -1, -1),
+        (Seconds, 0, 0),
+        (Microseconds, 1_790_000_000_000_000_999, 1_790_000_000_000_000),
+    ] {
+        expect(
+            format!("a timestamp is rounded down; {time_ns} ns in {precision}"),
+            Ok(time),
+            precision.from_ns(time_ns),
+        );
+    }
+
+    let point = Point::new("m").field("f", 1_i64);
+    let rule = "a line has the rounded timestamp, even if that is 0 or negative";
+    expect(rule, Ok("m f=1i 0".to_string()), write_in(&point.clone().at(0), Seconds));
+    expect(rule, Ok("m f=1i -1".to_string()), write_in(&point.at(-1), Seconds));
+
+    for (line, precision) in [("m f=1 9223372037", Seconds), ("m f=1 9223372036854775807", Nanoseconds)] {
+        let got = parse_in(line, precision);
+        let rule = format!("a line with a timestamp outside TIMES_NS is an error; `{line}` in {precision}");
+        expect_that(rule, "Err(Time(..))", matches!(got, Err(LineError::Time(..))), &got);
+    }
 }
 
 /// Timestamps outside the database's range are errors, and no conversion overflows.
@@ -229,24 +291,26 @@ fn part_a_a_moment_that_the_database_has_not_is_refused() {
     let last = 9_223_372_036_854_775_806;
     expect("the last timestamp of TIMES_NS is valid", Ok(last), Precision::Nanoseconds.to_ns(last));
     expect("the first timestamp of TIMES_NS is valid", Ok(-last), Precision::Nanoseconds.from_ns(-last));
+    expect("the last timestamp of TIMES_NS is valid", Ok(last), Precision::Nanoseconds.from_ns(last));
+    expect("the first timestamp of TIMES_NS is valid", Ok(-last), Precision::Nanoseconds.to_ns(-last));
     for (precision, time) in [
         (Precision::Nanoseconds, i64::MAX),
         (Precision::Nanoseconds, i64::MIN),
         (Precision::Nanoseconds, -last - 1),
         (Precision::Seconds, 9_223_372_037),
+        (Precision::Seconds, -9_223_372_037),
+        (Precision::Microseconds, last),
         (Precision::Milliseconds, i64::MIN),
     ] {
         let error = LineError::Time(time.to_string(), precision);
         expect("a timestamp outside TIMES_NS is an error", Err(error), precision.to_ns(time));
     }
     for time_ns in [i64::MAX, i64::MIN, -last - 1] {
-        let got = Precision::Seconds.from_ns(time_ns);
-        expect_that(
-            "a timestamp outside TIMES_NS is an error",
-            &format!("an error for {time_ns} ns"),
-            got.is_err(),
-            got,
-        );
+        for precision in [Precision::Seconds, Precision::Nanoseconds] {
+            let rule = format!("a timestamp outside TIMES_NS is an error; {time_ns} ns in {precision}");
+            let error = LineError::Time(time_ns.to_string(), Precision::Nanoseconds);
+            expect(rule, Err(error), precision.from_ns(time_ns));
+        }
     }
 }
 
@@ -330,6 +394,29 @@ fn part_a_what_has_no_line_is_refused() {
         "NotANumber",
     );
     is(|error| matches!(error, LineError::Time(..)), field(Point::new("m").at(i64::MAX)), "Time");
+
+    // A valid field or a timestamp does not make up for the mistake.
+    is(|error| *error == LineError::NoFields, Point::new("m").at(1), "NoFields");
+    is(
+        |error| matches!(error, LineError::Comment(_)),
+        field(Point::new("#m").tag("a", "b").at(1)),
+        "Comment",
+    );
+    is(
+        |error| matches!(error, LineError::NotANumber(key, _) if key == "g"),
+        field(Point::new("m")).field("g", f64::INFINITY).field("h", 1.0),
+        "NotANumber with the key `g`",
+    );
+    is(
+        |error| matches!(error, LineError::Reserved(..)),
+        field(Point::new("m")).field("time", 1.0),
+        "Reserved",
+    );
+    is(
+        |error| matches!(error, LineError::Reserved(..)),
+        field(Point::new("m").tag("a", "b").tag("time", "v")),
+        "Reserved",
+    );
 }
 
 /// The limits on strings, index keys and lines are exact, both when encoding and when parsing.
@@ -404,6 +491,7 @@ fn part_a_nothing_is_longer_than_it_may_be() {
         "a point",
     );
     check_what_the_limits_count();
+    check_that_the_limits_count_encoded_bytes();
 }
 
 fn check_what_the_limits_count() {
@@ -419,6 +507,39 @@ fn check_what_the_limits_count() {
     expect_that(rule, "an error for a second key of 65,536 bytes", is_rejected, "a point");
 }
 
+/// Checks that `result` is `TooLong` if `excess` is positive, and `Ok` otherwise.
+#[track_caller]
+fn expect_limit<T>(rule: &str, excess: usize, result: Result<T, LineError>) {
+    let got = result.map(|_| "accepted");
+    if excess == 0 {
+        expect(format!("{rule}; exactly at the limit"), Ok("accepted"), got);
+    } else {
+        let is_too_long = matches!(got, Err(LineError::TooLong { .. }));
+        expect_that(format!("{rule}; {excess} byte over the limit"), "Err(TooLong { .. })", is_too_long, got);
+    }
+}
+
+/// Each input is exactly at a limit, and then one byte over it.
+fn check_that_the_limits_count_encoded_bytes() {
+    for excess in [0, 1] {
+        let rule = "the limit on a string counts bytes, not characters";
+        let text = format!("ü{}", "x".repeat(MAX_TEXT_BYTES - "ü".len() + excess));
+        expect_limit(rule, excess, write(&Point::new("m").field("f", text.as_str())));
+        expect_limit(rule, excess, parse(&format!("m f=\"{text}\"")));
+
+        let rule = "the key limit counts bytes after escaping, also for the first of two fields";
+        let padding = "x".repeat(MAX_KEY_BYTES - r"m\ ü,t=\,a\=".len() - KEY_SEPARATOR_BYTES + excess);
+        let point = Point::new("m ü").tag("t", ",").field(format!("a={padding}"), 1.0).field("b", 1.0);
+        expect_limit(rule, excess, write(&point));
+        expect_limit(rule, excess, parse(&format!(r"m\ ü,t=\, a\={padding}=1,b=1")));
+
+        let rule = "the key limit also applies without tags, and does not count the spaces between sections";
+        let key = "x".repeat(MAX_KEY_BYTES - "m".len() - KEY_SEPARATOR_BYTES + excess);
+        expect_limit(rule, excess, write(&Point::new("m").field(key.as_str(), 1.0)));
+        expect_limit(rule, excess, parse(&format!("  m   {key}=1")));
+    }
+}
+
 /// Lines with escapes in every element or with extra spaces are parsed; comments and blank lines give no point.
 #[test]
 fn part_a_a_line_is_read_as_it_was_meant() {
@@ -426,6 +547,18 @@ fn part_a_a_line_is_read_as_it_was_meant() {
     expect(rule, Point::new("m").field("f", 1.0), read("m f=1"));
     expect(rule, Point::new("m").field("f", 1.0).at(-5), read("m f=1 -5\r\n"));
     expect(rule, Point::new("m").field("f", 1.0), read("m f=1 "));
+    expect(rule, Point::new("m").field("f", 1.0), read("m f=1   "));
+    expect(rule, Point::new("m").field("f", "").at(0), read(r#"m f="" 0"#));
+    expect(
+        "tags and fields may be in any order",
+        Point::new("m").tag("a", "2").tag("b", "1").field("f", 4.0).field("g", 3.0),
+        read("m,b=1,a=2 g=3,f=4"),
+    );
+    expect(
+        "the parser accepts reserved names",
+        Point::new("_m").tag("_t", "v").field("time", 1.0),
+        read("_m,_t=v time=1"),
+    );
     for spaced in ["  m f=1 7", "m   f=1 7", "m f=1   7", "m f=1 7  "] {
         expect(
             format!("extra spaces are ignored in `{spaced}`"),
@@ -453,7 +586,7 @@ fn part_a_a_line_is_read_as_it_was_meant() {
     }
 }
 
-/// 16 syntax errors are reported at the right byte, and 7 empty elements are reported as empty.
+/// 24 syntax errors are reported at the right byte, and 7 empty elements are reported as empty.
 #[test]
 fn part_a_a_line_that_is_none_is_refused_where_it_goes_wrong() {
     let at = |line: &str| match parse(line) {
@@ -479,6 +612,14 @@ fn part_a_a_line_that_is_none_is_refused_where_it_goes_wrong() {
         (" f=1", 5),
         ("m f=1 +1", 7),
         ("m f=1\nm f=2", 6),
+        ("m,t=a=b f=1", 6),
+        ("m,t=v,u f=1", 8),
+        ("m f=1,g", 8),
+        ("m f=1,g=1x", 9),
+        ("m f=1\t7", 5),
+        ("m f=\"", 6),
+        (r#"m f="x\""#, 9),
+        ("ü f=x", 6),
     ] {
         expect(
             format!("the syntax error in `{line}` is reported at the first unexpected byte"),
@@ -510,6 +651,8 @@ fn part_a_what_comes_twice_is_refused() {
     let rule = "a duplicate tag key or field key is an error";
     expect(rule, Err(LineError::Twice(Element::TagKey, "a".into())), parse("m,a=1,b=2,a=1 f=1"));
     expect(rule, Err(LineError::Twice(Element::FieldKey, "f".into())), parse("m f=1,f=1"));
+    expect(rule, Err(LineError::Twice(Element::TagKey, "b".into())), parse("m,a=1,b=2,b=3,c=4 f=1"));
+    expect(rule, Err(LineError::Twice(Element::FieldKey, "g".into())), parse(r#"m f=1,g="",h=2,g=3i,i=4"#));
     let point = Point::new("m").tag("a", "1").tag("a", "2").tag("b", "x").tag("b", "").field("f", 1.0);
     expect(
         "in a Point, a later tag replaces an earlier one, and an empty value removes it",

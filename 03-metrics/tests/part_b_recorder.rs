@@ -14,6 +14,8 @@ use metrics::{
     Delivered, Drain, MemorySink, Options, Point, Recorder, Sink, SinkError, Summary, Taken, Value,
 };
 use simnet::rule::{expect, expect_ok, expect_that};
+use std::sync::Barrier;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -95,7 +97,7 @@ fn part_b_what_is_taken_makes_room() {
             assert!(offer.offer(1) && offer.offer(2), "an empty queue of capacity 2 should accept 2 items");
             let first = take.take(1, TIMEOUT);
             let room = (offer.offer(3), offer.offer(4));
-            (first, (room.0, room.1, take.take(5, TIMEOUT)))
+            (first, (room.0, room.1, take.take(5, 2 * TIMEOUT)))
         });
     expect("`take(1, ..)` returns one item", vec![1], first);
     expect_labeled(
@@ -104,6 +106,30 @@ fn part_b_what_is_taken_makes_room() {
         (true, false, vec![2, 3]),
         second,
     );
+
+    without_blocking(
+        "`take` waits only for the first item, and only while there is a sender",
+        "`take`",
+        check_a_queue_until_its_sender_is_gone,
+    );
+}
+
+/// A queue overflows, accepts an item again, and is emptied after its sender is dropped.
+fn check_a_queue_until_its_sender_is_gone() {
+    let long_wait = 2 * TIMEOUT;
+    let (offer, take) = bounded(5);
+    for number in 0..7 {
+        offer.offer(number);
+    }
+
+    expect("`take(3, ..)` returns the 3 oldest items", vec![0, 1, 2], take.take(3, long_wait));
+    expect("a queue that has overflowed accepts items again once it has room", true, offer.offer(7));
+    expect("the counts cover all offers so far", Counts { accepted: 6, dropped: 2 }, offer.counts());
+    expect("a `max_items` of 0 counts as 1", vec![3], take.take(0, long_wait));
+
+    drop(offer);
+    expect("queued items are delivered after the last sender is gone", vec![4, 7], take.take(3, long_wait));
+    expect("an empty queue without senders returns no items", Vec::<i32>::new(), take.take(3, long_wait));
 }
 
 /// `take` waits for the first item, but no longer than its timeout.
@@ -137,6 +163,9 @@ fn part_b_after_the_end_all_is_dropped_and_counted() {
         Counts { accepted: 0, dropped: 1 },
         offer.counts(),
     );
+
+    offer.offer(2);
+    expect("every offer without a receiver is counted", Counts { accepted: 0, dropped: 2 }, offer.counts());
 }
 
 /// Each of 80,000 offers from four threads is counted once, and every accepted item is delivered.
@@ -203,6 +232,49 @@ fn part_b_no_two_stamps_are_the_same() {
         got.unwrap_or_default(),
     );
     check_stamps_of_interrupted_calls();
+    check_stamps_after_large_clock_steps();
+    check_concurrent_stamps_of_an_advancing_clock();
+}
+
+/// The clock starts before 1970, jumps to the present, and is set back by a day.
+fn check_stamps_after_large_clock_steps() {
+    let today_ns = 1_790_000_000_000_000_000;
+    let yesterday_ns = today_ns - 24 * 3600 * 1_000_000_000;
+    let clock_ns = [-5, -5, 0, 0, today_ns, yesterday_ns, yesterday_ns + 10, today_ns + 10];
+    let stamps = Stamps::default();
+
+    expect(
+        format!("timestamps increase however far the clock jumps; clock {clock_ns:?}"),
+        [-5, -4, 0, 1, today_ns, today_ns + 1, today_ns + 2, today_ns + 10],
+        clock_ns.map(|now_ns| stamps.next(now_ns)),
+    );
+}
+
+/// Four threads share a clock that advances by 10 ns after every second reading, so they race
+/// for each new time.
+fn check_concurrent_stamps_of_an_advancing_clock() {
+    const THREADS: usize = 4;
+    let stamps = Stamps::default();
+    let readings = AtomicI64::new(0);
+    let start = Barrier::new(THREADS);
+    let issue_stamps = || {
+        start.wait();
+        (0..5000)
+            .map(|_| stamps.next(readings.fetch_add(1, Ordering::Relaxed) / 2 * 10))
+            .collect::<Vec<i64>>()
+    };
+
+    let mut all: Vec<i64> = Vec::new();
+    thread::scope(|scope| {
+        let threads: Vec<_> = (0..THREADS).map(|_| scope.spawn(issue_stamps)).collect();
+        for thread in threads {
+            all.extend(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+        }
+    });
+
+    all.sort_unstable();
+    let duplicate = all.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
+    expect("concurrent timestamps are unique while the clock advances; first duplicate", None, duplicate);
 }
 
 /// Calls `next` in a loop, while a second thread wakes up 200 times to call it too. On a single core, each of those
@@ -290,6 +362,16 @@ fn part_b_of_nothing_there_are_no_percentiles() {
         got.is_some_and(|of| of.count == 1 && of.max == 0.0),
         got,
     );
+
+    latencies.record(7);
+    let of = latencies.percentiles().unwrap_or_default();
+    expect_labeled(
+        "a latency of 0 counts like any other; latencies 0 and 7",
+        "min, mean, p50, p90",
+        (0.0, 3.5, 0.0, 7.0),
+        (of.min, of.mean, of.p50, of.p90),
+    );
+
     latencies.clear();
     expect("a cleared histogram has no percentiles", None, latencies.percentiles());
 }
@@ -311,7 +393,12 @@ fn part_b_what_is_too_long_counts_as_the_longest_and_is_counted() {
         (of.count, of.max),
     );
     expect("a latency above one hour adds one hour to the mean's sum", (5.0 + 3.0 * longest) / 4.0, of.mean);
-    expect_labeled("no percentile exceeds one hour", "p90, p99", (longest, longest), (of.p90, of.p99));
+    expect_labeled(
+        "no percentile exceeds one hour",
+        "p50, p90, p95, p99",
+        (longest, longest, longest, longest),
+        (of.p50, of.p90, of.p95, of.p99),
+    );
 }
 
 /// Merging two histograms gives the same statistics as recording everything in one.
@@ -331,6 +418,33 @@ fn part_b_histograms_add_up() {
     one.add(&two);
     expect("a merged histogram equals one that recorded all latencies", all.percentiles(), one.percentiles());
     expect("merging adds the `beyond` counts", all.beyond(), one.beyond());
+
+    // Either side may be empty, or have only zeros.
+    let sets: [&[u64]; 4] = [&[], &[0, 0], &[5, 8], &[900, u64::MAX]];
+    for ours in sets {
+        for theirs in sets {
+            let mut merged = histogram_of(ours);
+            merged.add(&histogram_of(theirs));
+
+            let all = histogram_of(&[ours, theirs].concat());
+            expect_labeled(
+                format!(
+                    "a merged histogram equals one that recorded all latencies; {theirs:?} added to {ours:?}"
+                ),
+                "percentiles, beyond",
+                (all.percentiles(), all.beyond()),
+                (merged.percentiles(), merged.beyond()),
+            );
+        }
+    }
+}
+
+fn histogram_of(latencies_ns: &[u64]) -> Latencies {
+    let mut latencies = Latencies::default();
+    for ns in latencies_ns {
+        latencies.record(*ns);
+    }
+    latencies
 }
 
 /// Returns options with a fixed clock, and an interval so long that meters are written only at shutdown.

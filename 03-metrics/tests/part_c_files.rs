@@ -7,9 +7,10 @@ use metrics::file::whole_lines;
 use metrics::line::Precision;
 use metrics::percentile::nearest_rank;
 use metrics::query::{Groups, Query, Sample, downsample, figures};
-use metrics::reader::{Reading, read, read_from, read_lines};
+use metrics::reader::{Bad, Reading, read, read_from, read_lines};
 use metrics::{FileSink, Percentiles, Point, Sink, SinkError};
 use simnet::rule::{expect, expect_ok, expect_that};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -64,6 +65,27 @@ fn part_c_what_is_written_is_read_back() {
         (5, 0),
         (delivered.written, delivered.spooled),
     );
+
+    check_that_a_batch_is_written_as_it_is();
+}
+
+/// An empty batch is followed by one whose points are out of order, repeated, or without a timestamp.
+fn check_that_a_batch_is_written_as_it_is() {
+    let dir = temp_dir();
+    let path = dir.path().join("run.lp");
+    let mut sink = expect_ok("the file can be created", "a file", FileSink::create(&path));
+    let untimed = Point::new("m").field("f", 1.0);
+    let points = [untimed.clone().at(2), untimed.clone().at(1), untimed.clone().at(1), untimed];
+
+    expect_ok("the file sink accepts an empty batch", "Ok", sink.write(&[]));
+    expect_ok("the file sink accepts points", "Ok", sink.write(&points));
+
+    let text = fs::read_to_string(&path).unwrap_or_default();
+    expect(
+        "the file has exactly one line per point, in the given order",
+        "m f=1 2\nm f=1 1\nm f=1 1\nm f=1\n",
+        text.as_str(),
+    );
 }
 
 /// A point that cannot be encoded is counted, and the rest of its batch is written.
@@ -81,6 +103,16 @@ fn part_c_a_point_without_a_line_is_refused_and_the_others_are_written() {
         (taken.taken, taken.refused),
     );
     expect("the other points of the batch are written", vec![point(1), point(2)], points_of(&path).0);
+
+    let before = fs::read_to_string(&path).unwrap_or_default();
+    let invalid = [point(3).tag("_reserved", "a"), point(4).field("text", "a\nb"), point(5).at(i64::MAX)];
+    let taken = expect_ok("a batch without a valid point is not an error", "Ok", sink.write(&invalid));
+    expect_labeled(
+        "a point is refused for any error, and leaves nothing in the file",
+        "taken, refused, file",
+        (0, 3, before),
+        (taken.taken, taken.refused, fs::read_to_string(&path).unwrap_or_default()),
+    );
 }
 
 /// Bytes after the last newline are not part of any complete line.
@@ -94,9 +126,19 @@ fn part_c_whole_lines_end_with_their_last_break() {
         ("m f=1\nm f=12", Some(6)),
         ("\n", Some(1)),
         ("a\nb\nc", Some(4)),
+        ("a\n\n", Some(3)),
+        ("a\r\nb\r", Some(3)),
+        ("ü\nü", Some(3)),
     ] {
         expect(format!("{rule}; input {bytes:?}"), whole, whole_lines(bytes.as_bytes()));
     }
+
+    let cut_characters = b"\xbc\nm\xc3";
+    expect(
+        format!("{rule}, even if the bytes are not UTF-8; input {cut_characters:?}"),
+        Some(2),
+        whole_lines(cut_characters),
+    );
 }
 
 /// A torn last line is reported and skipped even if it parses, but a line that lacks only its newline is read.
@@ -143,11 +185,28 @@ fn part_c_a_torn_line_is_named_and_no_point() {
         ("m f=1 1790000000\nm f=2 179\n", (2, false)),
         ("m f=1 1790000000\nm f=2 179\nm f=3 180", (3, false)),
         ("m f=1 1790000000\n# a comment\nm f=2 179", (1, true)),
+        ("m f=1 1790000000\nnonsense\nm f=2 179", (1, true)),
+        ("m f=1 1790000000\nm f=2\nm f=3", (3, false)),
+        ("m f=1 179\nm f=2 1790000000\nm f=3 179", (2, true)),
+        ("m f=1 1790000060\nm f=2 1790000000", (2, false)),
+        ("m f=1 1790000000\n# a comment", (1, false)),
+        ("m f=", (0, true)),
     ] {
         let rule =
             format!("a last line is torn if it is invalid or its timestamp lost digits; input {text:?}");
         expect_labeled(rule, "points, torn", expected, read(text));
     }
+
+    // The torn line comes after more malformed lines than are kept as examples.
+    let text = format!("# a comment\n{}m f=", "nonsense\n".repeat(6));
+    let reading = read_from(text.as_bytes(), Precision::Seconds, |_| {});
+    let reading = expect_ok("a torn line does not fail the read", "Ok", reading);
+    expect_labeled(
+        format!("a torn line is always reported, and is not counted as malformed; input {text:?}"),
+        "number of the torn line, bad",
+        (Some(8), 6),
+        (reading.torn.map(|torn| torn.line), reading.bad),
+    );
 }
 
 /// Appending after a crash first removes the torn line, even one of 200,000 bytes.
@@ -216,6 +275,12 @@ fn part_c_bad_lines_are_passed_over_counted_and_named() {
     );
     let lines: Vec<u64> = reading.first_bad.iter().map(|bad| bad.line).collect();
     expect("malformed lines are reported by line number", vec![4, 5, 7], lines);
+    let why = metrics::line::parse("m f=x 2").err().map(|error| error.to_string()).unwrap_or_default();
+    expect(
+        "a malformed line is reported with its text and the parser's error",
+        Some(&Bad { line: 4, text: "m f=x 2".into(), why }),
+        reading.first_bad.first(),
+    );
     expect_labeled(
         "every line is counted",
         "points, comments, bad, torn",
@@ -246,6 +311,17 @@ fn part_c_bad_lines_are_passed_over_counted_and_named() {
         "each point comes with the bytes of its line",
         ["m f=1 1", "m f=2 4"].map(String::from).to_vec(),
         lines,
+    );
+
+    let text = format!("{}m f=1 2\nm f=1 2\nm f=1 1\nm f=1\n# no newline", "bad\n".repeat(6));
+    let mut times = Vec::new();
+    let reading = read_from(text.as_bytes(), Precision::Nanoseconds, |point| times.push(point.time_ns()));
+    let reading = expect_ok("a malformed line does not fail the read", "Ok", reading);
+    expect_labeled(
+        format!("every point is passed on, whatever its timestamp and the lines before it; input {text:?}"),
+        "timestamps, points, comments",
+        (vec![Some(2), Some(2), Some(1), None], 4, 1),
+        (times, reading.points, reading.comments),
     );
 }
 
@@ -307,6 +383,28 @@ fn part_c_percentiles_are_what_their_definition_says() {
         expect_that("the values are sorted in place", "ascending values", values.is_sorted(), &values);
     }
     expect("an empty slice has no percentiles", None, Percentiles::of(&mut []));
+
+    let mut values = [-0.25, -0.75, -0.25, -0.5, -0.25];
+    let rule = format!("values may be negative, fractional and repeated; values {values:?}");
+    let expected = Percentiles {
+        count: 5,
+        min: -0.75,
+        mean: -0.4,
+        p50: -0.25,
+        p90: -0.25,
+        p95: -0.25,
+        p99: -0.25,
+        max: -0.25,
+    };
+    expect(rule, Some(expected), Percentiles::of(&mut values));
+
+    let of = Percentiles::of(&mut [0.0, 6.0, 0.0]).unwrap_or_default();
+    expect_labeled(
+        "0 counts like any other value; values [0, 6, 0]",
+        "count, min, mean, p50",
+        (3, 0.0, 2.0, 0.0),
+        (of.count, of.min, of.mean, of.p50),
+    );
 }
 
 /// Ranks are exact at their boundaries, for any count up to `usize::MAX`.
@@ -315,6 +413,12 @@ fn part_c_a_rank_is_exact_for_any_number_of_values() {
     let rule = "the index is ceil(count × hundredths / 10,000) − 1, within 0..count";
     for (count, hundredths, rank) in [
         (0, 5000, None),
+        (0, 0, None),
+        (0, 10_000, None),
+        (20_000, 1, Some(1)),
+        (20_000, 9999, Some(19_997)),
+        (20_000, 10_001, Some(19_999)),
+        (usize::MAX, 10_000, Some(usize::MAX - 1)),
         (1, 0, Some(0)),
         (1, 10_000, Some(0)),
         (10, 0, Some(0)),
@@ -380,6 +484,21 @@ fn part_c_a_range_has_its_beginning_and_not_its_end() {
         );
         expect(rule, is_taken, Query { from_ns, until_ns, ..query() }.takes(&untimed));
     }
+
+    for (from_ns, until_ns, time_ns, is_taken) in [
+        (None, None, i64::MIN, true),
+        (None, None, i64::MAX, true),
+        (None, Some(0), -1, true),
+        (None, Some(0), 0, false),
+        (Some(0), None, -1, false),
+        (Some(0), None, i64::MAX, true),
+        (Some(7), Some(3), 5, false),
+    ] {
+        let rule = format!(
+            "only `None` leaves an end of the range open; whether {time_ns} is from {from_ns:?} until {until_ns:?}"
+        );
+        expect(rule, is_taken, Query { from_ns, until_ns, ..query() }.takes(&delivery("a", "x", time_ns, 1)));
+    }
 }
 
 /// A point is selected only if it matches the measurement and every tag of the filter.
@@ -426,6 +545,41 @@ fn part_c_a_filter_takes_those_with_the_tag() {
             format!("a missing tag counts as an empty value; whether each point matches host={host:?}");
         expect(rule, expected, points.each_ref().map(|point| query.takes(point)));
     }
+
+    check_that_every_condition_counts();
+}
+
+/// A query has all kinds of conditions, and each point but the first fails some of them.
+fn check_that_every_condition_counts() {
+    let filter = vec![("topic".into(), "a".into()), ("host".into(), "x".into())];
+    let unbounded = Query { measurement: Some("m".into()), filter, ..query() };
+    let bounded = Query { from_ns: Some(3), until_ns: Some(7), ..unbounded.clone() };
+
+    for (measurement, topic, host, is_taken) in [
+        ("m", "a", "x", true),
+        ("m2", "a", "x", false),
+        ("M", "a", "x", false),
+        ("m", "ab", "x", false),
+        ("m", "A", "x", false),
+        ("m", "a", "y", false),
+        ("m", "a", "", false),
+        ("m", "x", "a", false),
+    ] {
+        let untimed =
+            Point::new(measurement).tag("topic", topic).tag("host", host).tag("zone", "z").field("f", 1.0);
+        expect_labeled(
+            format!(
+                "a point must have exactly the measurement m and the tags topic=a and host=x; {untimed:?}"
+            ),
+            "selected without a timestamp or a range, at 5 by the range 3..7, at 9 by the range 3..7",
+            (is_taken, is_taken, false),
+            (
+                unbounded.takes(&untimed),
+                bounded.takes(&untimed.clone().at(5)),
+                bounded.takes(&untimed.clone().at(9)),
+            ),
+        );
+    }
 }
 
 /// Points are grouped by zero, one or two tags, and a missing tag counts as an empty value.
@@ -453,6 +607,21 @@ fn part_c_points_are_put_into_groups_by_their_tags() {
         vec![count("/", 1), count("a/x", 1), count("a/y", 1), count("b/x", 1)],
         by(&["topic", "host"]),
     );
+
+    // The points of two groups alternate. One is repeated, and one lacks the first of the two tags.
+    let points = [
+        delivery("a", "x", 5, 0),
+        delivery("", "x", 0, -3),
+        delivery("a", "x", 5, 0),
+        delivery("a", "x", -1, 0).field("latency_ns", 0.5).field("bytes", 64_u64),
+    ];
+    let sample = |time_ns, value| Sample { time_ns, value };
+    let expected = BTreeMap::from([
+        (vec![String::new(), "x".to_string()], vec![sample(0, -3.0)]),
+        (vec!["a".to_string(), "x".to_string()], vec![sample(5, 0.0), sample(5, 0.0), sample(-1, 0.5)]),
+    ]);
+    let got = groups(&Query { by: vec!["topic".into(), "host".into()], ..query() }, &points);
+    expect("each sample is appended to its group, whatever its value and timestamp", expected, got.samples);
 }
 
 /// Points without a numeric field or a timestamp are counted, but give no sample.
@@ -473,6 +642,16 @@ fn part_c_what_has_no_number_is_counted_and_left_out() {
         samples,
     );
     expect("such points are counted in `without`", 3, groups.without);
+
+    let mut groups = Groups::default();
+    query().add(&delivery("a", "x", 1, 0).field("latency_ns", true), &mut groups);
+    query().add(&delivery("b", "x", 1, 0).field("latency_ns", "7"), &mut groups);
+    query().add(&Point::new("delivery").field("other", 1.0), &mut groups);
+    expect(
+        "a boolean, a string, and a point without value and timestamp each count once, and create no group",
+        Groups { without: 3, ..Groups::default() },
+        groups,
+    );
 }
 
 fn samples(times: &[i64]) -> Vec<Sample> {
@@ -512,6 +691,29 @@ fn part_c_a_rate_is_of_the_pauses_between() {
         far.is_some_and(|rate| rate > 0.0),
         far,
     );
+
+    let today_ns = 1_790_000_000 * second;
+    expect("2 samples that are 0.25 s apart have a rate of 4", Some(4.0), rate(&[0, second / 4]));
+    expect(
+        "3 samples over 4 s have a rate of 0.5, even if 2 share a timestamp",
+        Some(0.5),
+        rate(&[0, 0, 4 * second]),
+    );
+    expect(
+        "2 samples that are 1 ns apart have a rate of 10^9; rounded rate",
+        Some(1e9),
+        rate(&[today_ns, today_ns + 1]).map(f64::round),
+    );
+
+    let unordered =
+        [(-20, 6.0), (-10, 0.0), (-30, 6.0), (-20, -4.0)].map(|(time_ns, value)| Sample { time_ns, value });
+    let got = expect_ok("samples have statistics", "Some", figures(&unordered).ok_or("None"));
+    expect_labeled(
+        format!("the statistics cover every sample; samples {unordered:?}"),
+        "first_ns, last_ns, values",
+        (-30, -10, Percentiles::of(&mut [6.0, 0.0, 6.0, -4.0])),
+        (got.first_ns, got.last_ns, Some(got.values)),
+    );
 }
 
 /// Windows start at multiples of their length, also before 1970, and every sample is in exactly one.
@@ -545,5 +747,20 @@ fn part_c_windows_begin_at_multiples_of_their_length() {
         "a start below i64::MIN saturates; (start, count, max)",
         vec![(i64::MIN, 1, 1.0)],
         windows(&[i64::MIN + 1], 10),
+    );
+    expect(
+        "the last window may extend beyond i64::MAX; (start, count, max)",
+        vec![(i64::MAX / 10 * 10, 2, 2.0)],
+        windows(&[i64::MAX - 1, i64::MAX], 10),
+    );
+
+    // The last nanosecond of a minute is followed by two samples of the next minute.
+    let minute_ns = 60_000_000_000;
+    let start_ns = 29_833_333 * minute_ns;
+    let samples = samples(&[start_ns - 1, start_ns + 5, start_ns + 9]);
+    expect(
+        "a window has the statistics of its samples, with their own timestamps; (start, statistics)",
+        vec![(start_ns - minute_ns, figures(&samples[..1])), (start_ns, figures(&samples[1..]))],
+        downsample(&samples, minute_ns).into_iter().map(|(start, of)| (start, Some(of))).collect(),
     );
 }

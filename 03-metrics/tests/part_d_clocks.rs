@@ -39,6 +39,11 @@ fn part_d_the_delay_is_without_the_time_at_the_server() {
     );
     expect("a delay of 0 is valid", Some(0), exchange(9, 0, 10, 0).delay_ns());
     expect("an exchange within one clock tick is valid", Some(0), exchange(9, 0, 0, 0).delay_ns());
+
+    let hour_ns = 3_600_000_000_000;
+    expect("a delay of one hour is valid", Some(hour_ns), exchange(9, hour_ns, 10, 0).delay_ns());
+    let before_1970 = Exchange { t1: -50, t2: 0, t3: 10, t4: 0 };
+    expect(format!("timestamps may be negative or 0; {before_1970:?}"), Some(40), before_1970.delay_ns());
 }
 
 /// With symmetric delays, the estimate equals the true offset.
@@ -53,6 +58,8 @@ fn part_d_equal_ways_give_the_offset_itself() {
     expect("an offset that fits in an i64 is returned, even if twice the offset does not", Some(even), far);
     let far = Exchange { t1: i64::MIN, t2: i64::MAX, t3: i64::MAX, t4: i64::MIN };
     expect("an offset that does not fit in an i64 gives no estimate", None, far.offset());
+    let far = Exchange { t1: i64::MAX, t2: i64::MIN, t3: i64::MIN, t4: i64::MAX };
+    expect("an offset below i64::MIN gives no estimate", None, far.offset());
 }
 
 /// If one direction has all of the delay, the error is half the delay, and so is the bound.
@@ -85,6 +92,8 @@ fn part_d_what_cannot_be_is_no_exchange() {
     let rule = "an exchange with a negative duration or an overflowing delay is invalid";
     for wrong in [
         Exchange { t1: 100, t2: 100, t3: 300, t4: 200 },
+        Exchange { t1: 100, t2: 100, t3: 201, t4: 200 },
+        Exchange { t1: 100, t2: 100, t3: 101, t4: 100 },
         Exchange { t1: 100, t2: 100, t3: 100, t4: 99 },
         Exchange { t1: 100, t2: 100, t3: 99, t4: 200 },
         Exchange { t1: i64::MIN, t2: 0, t3: 0, t4: i64::MAX },
@@ -168,6 +177,20 @@ fn part_d_the_best_of_several_is_the_quickest() {
         expect(format!("{rule}; {several:?}"), smallest_error, best(&several));
         several.rotate_left(1);
     }
+
+    // The first exchange has a delay of 0, but no estimate, because its offset does not fit in an `i64`.
+    let too_far = Exchange { t1: i64::MIN, t2: i64::MAX, t3: i64::MAX, t4: i64::MIN };
+    let slow = exchange(50, 900, 10, 100);
+    expect("an exchange with a delay but no estimate is ignored", slow.offset(), best(&[too_far, slow]));
+    expect("a single exchange gives its estimate", slow.offset(), best(&[slow]));
+
+    let instant = exchange(50, 0, 10, 0);
+    for index in 0..20 {
+        let mut many = [slow; 20];
+        many[index] = instant;
+        let rule = format!("an exchange with a delay of 0 is the best; it is at index {index} of 20");
+        expect(rule, instant.offset(), best(&many));
+    }
 }
 
 /// The estimate for a whole run tightly covers those from before and after it, even at the limits of `i64`.
@@ -179,6 +202,14 @@ fn part_d_what_holds_throughout_covers_before_and_after() {
         (offset(100, 5), offset(140, 5)),
         (offset(140, 5), offset(100, 5)),
         (offset(0, 100), offset(10, 5)),
+        (offset(10, 5), offset(0, 100)),
+        (offset(7, 5), offset(7, 20)),
+        (offset(7, 20), offset(7, 5)),
+        (offset(0, 10), offset(15, 10)),
+        (offset(15, 10), offset(0, 10)),
+        (offset(0, 0), offset(7, 0)),
+        (offset(-7, 0), offset(0, 0)),
+        (offset(-100, 5), offset(-141, 5)),
         (offset(-50, 3), offset(50, 60)),
         (offset(i64::MIN + 5, 25_000_000), offset(i64::MIN + 9, 30)),
         (offset(i64::MAX, 25_000_000), offset(i64::MAX - 7, 1)),
@@ -215,6 +246,21 @@ fn part_d_one_way_is_by_one_clock() {
     expect(rule, 250, one_way_ns(1000, 250, Offset { offset_ns: 1000, error_ns: 5 }));
     expect(rule, 250, one_way_ns(1000, 2250, Offset { offset_ns: -1000, error_ns: 5 }));
     expect(
+        "an offset applies even if it is smaller than its error bound",
+        280,
+        one_way_ns(1000, 1250, Offset { offset_ns: 30, error_ns: 500 }),
+    );
+    expect(
+        "an offset with an error bound of 0 applies",
+        220,
+        one_way_ns(1000, 1250, Offset { offset_ns: -30, error_ns: 0 }),
+    );
+    expect(
+        "a negative latency is not clamped to 0, even beyond the error bound",
+        -50,
+        one_way_ns(1000, 1250, Offset { offset_ns: -300, error_ns: 5 }),
+    );
+    expect(
         "with an offset of 0, the latency is received − sent",
         250,
         one_way_ns(1000, 1250, Offset { offset_ns: 0, error_ns: 0 }),
@@ -239,6 +285,9 @@ fn part_d_one_machine_has_one_clock() {
     for (rule, ours, theirs, same) in [
         ("equal machine ids mean the same clock", "a1b2", "a1b2", true),
         ("different machine ids mean different clocks", "a1b2", "a1b3", false),
+        ("different machine ids mean different clocks", "a1b2", "b1b2", false),
+        ("a prefix of a machine id is a different id", "a1b2", "a1b2-c3", false),
+        ("a prefix of a machine id is a different id", "a1b2-c3", "a1b2", false),
         ("an empty machine id matches nothing", "", "", false),
         ("an empty machine id matches nothing", "a1b2", "", false),
         ("an empty machine id matches nothing", "", "a1b2", false),
@@ -260,6 +309,19 @@ fn part_d_a_reply_is_to_its_request() {
     );
     expect("a reply to a different request is ignored", None, reply.exchange(11, 40));
     expect("a reply to a different request is ignored", None, reply.exchange(9, 40));
+    for (t2, t3, machine) in [(-500, -490, "m"), (500, 510, "m"), (20, 20, "m"), (20, 30, "")] {
+        let reply = Reply { t1: 10, t2, t3, machine: machine.into() };
+        let rule = format!(
+            "only t1 decides whether a reply matches, because the server has its own clock; {reply:?}"
+        );
+        expect(rule, Some(Exchange { t1: 10, t2, t3, t4: 40 }), reply.exchange(10, 40));
+    }
+    let within_one_tick = Reply { t1: 10, t2: 20, t3: 20, machine: "m".into() };
+    expect(
+        "a reply may arrive within the clock tick of its request",
+        Some(Exchange { t1: 10, t2: 20, t3: 20, t4: 10 }),
+        within_one_tick.exchange(10, 10),
+    );
     expect("a reply survives encoding and parsing", Ok(reply.clone()), Reply::read(&reply.to_bytes()));
     expect(
         "a request survives encoding and parsing",
@@ -312,11 +374,15 @@ fn part_d_a_clock_of_this_machine_is_asked_and_is_ours() {
 /// Samples round-trip, and are decoded as big-endian.
 #[test]
 fn part_d_a_sample_is_read_as_it_was_written() {
+    let longest_name = "n".repeat(255);
     for (end, number, sent_ns, publisher, size) in [
         (false, 1, 1_556_813_561_098_000_000, "pub1", 64),
         (true, u64::MAX, -1, "", 18),
         (false, 0, i64::MIN, "ü", 1000),
         (false, 2, 3, "longest", LONGEST),
+        (true, 0, 4, "pub1", 64),
+        (false, 5, 0, " pub1 \0", 64),
+        (false, 6, 7, longest_name.as_str(), 18 + 255),
     ] {
         let sample = Sample { end, number, sent_ns, publisher: publisher.into(), size };
         let bytes = sample.to_bytes();
@@ -326,16 +392,31 @@ fn part_d_a_sample_is_read_as_it_was_written() {
     let golden = [&[1, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 1, 0, 2][..], b"ab..."].concat();
     let sample = Sample { end: false, number: 7, sent_ns: 256, publisher: "ab".into(), size: 23 };
     expect("integers are big-endian", Ok(sample), Sample::read(&golden));
+
+    let mut bytes = golden;
+    bytes.push(0xff);
+    expect(
+        "padding is ignored, even if it is not UTF-8; publisher",
+        Ok("ab".to_string()),
+        Sample::read(&bytes).map(|sample| sample.publisher),
+    );
 }
 
 /// Truncated, corrupted and oversized messages are errors.
 #[test]
 fn part_d_what_is_no_sample_is_an_error() {
-    let good = Sample { end: false, number: 1, sent_ns: 2, publisher: "pub1".into(), size: 40 }.to_bytes();
+    for end in [false, true] {
+        check_damaged_messages(end);
+    }
+}
+
+/// Damages a sample, or an end marker if `end` is set.
+fn check_damaged_messages(end: bool) {
+    let good = Sample { end, number: 1, sent_ns: 2, publisher: "pub1".into(), size: 40 }.to_bytes();
     for length in 0..22 {
         let got = Sample::read(&good[..length]);
         expect_that(
-            format!("a message truncated to {length} bytes is invalid"),
+            format!("a message truncated to {length} bytes is invalid; end marker: {end}"),
             "an error",
             got.is_err(),
             got,
@@ -351,8 +432,8 @@ fn part_d_what_is_no_sample_is_an_error() {
         ("a message of kind 3 is invalid", changed(0, 3)),
         ("a name that extends past the message is invalid", changed(17, 255)),
         ("a name that is not UTF-8 is invalid", changed(18, 0xff)),
-        ("a message of more than 1 MiB is invalid", Sample::read(&vec![1; LONGEST + 1])),
+        ("a message of more than 1 MiB is invalid", Sample::read(&vec![good[0]; LONGEST + 1])),
     ] {
-        expect_that(rule, "an error", got.is_err(), got);
+        expect_that(format!("{rule}; end marker: {end}"), "an error", got.is_err(), got);
     }
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "the tests wait for real threads, with a timeout")]
 #![allow(clippy::disallowed_types, reason = "the tests wait for real threads, with a timeout")]
 
+mod delivery_model;
 mod labeled;
 mod scripted;
 
@@ -14,7 +15,7 @@ use metrics::influx::delivery::{Answered, Batch, Bounds, Delivery, Step};
 use metrics::influx::diagnosis::{Observed, Ping, clock_range_ns, diagnose, http_date};
 use metrics::influx::flux;
 use metrics::influx::request::{self, percent_encode};
-use metrics::influx::response::{Body, LONGEST_HEAD, NotHttp, head};
+use metrics::influx::response::{Body, Head, LONGEST_HEAD, NotHttp, head};
 use metrics::influx::sink::{InfluxOptions, InfluxSink};
 use metrics::influx::spool::{Spool, batch_length};
 use metrics::influx::token::Token;
@@ -67,12 +68,33 @@ fn part_e_a_token_is_never_shown() {
         bytes.contains(&format!("Authorization: Token {SECRET}\r\n")),
         "no such line",
     );
+
+    let short = expect_ok("visible ASCII is a valid token", "a token", Token::new("Ab"));
+    for (text, hidden) in [("Ab", "…"), ("xAbAby", "x……y"), (" ü\nAb  ab A\n", " ü\n…  ab A\n"), ("", "")]
+    {
+        let rule =
+            format!("`hide_in` replaces the token `Ab` wherever it occurs, and nothing else; input {text:?}");
+        expect(rule, hidden.to_string(), short.hide_in(text));
+    }
 }
 
 /// A token with spaces, control characters or non-ASCII characters is rejected without being printed.
 #[test]
 fn part_e_a_token_that_no_header_can_hold_is_refused_unseen() {
-    for wrong in ["s3cr3t token", "s3cr3t\r\nX-Evil: 1", "s3cr3tü", "s3cr3t\0", "s3cr3t\x7f", " s3cr3t"] {
+    for wrong in [
+        "s3cr3t token",
+        "s3cr3t\r\nX-Evil: 1",
+        "s3cr3tü",
+        "s3cr3t\0",
+        "s3cr3t\x7f",
+        " s3cr3t",
+        "s3cr3t ",
+        "s3cr3t\t",
+        "s3cr3t\nX",
+        "s3cr3t\rX",
+        "s3cr3t\u{141}",
+        " ",
+    ] {
         let error = Token::new(wrong).err();
         let unseen = error.clone().is_some_and(|error| !error.contains("s3cr3t"));
         expect_that(
@@ -88,6 +110,8 @@ fn part_e_a_token_that_no_header_can_hold_is_refused_unseen() {
         Token::new("").map(|token| token.is_empty()),
     );
     expect_ok("0x21 and 0x7e are visible ASCII", "a token", Token::new("!~"));
+    let all_visible: String = ('!'..='~').collect();
+    expect_ok("a token may contain every visible ASCII character", "a token", Token::new(&all_visible));
 }
 
 // Addresses and requests.
@@ -177,6 +201,12 @@ fn part_e_a_request_says_where_its_lines_belong() {
     );
     let rule = "an encoded byte always has two hex digits, and no other punctuation is kept";
     expect(rule, "AZaz9%0A%2B%2A%3D".to_string(), percent_encode("AZaz9\n+*="));
+    expect("text that looks encoded is encoded again", "%2520".to_string(), percent_encode("%20"));
+    expect("spaces at the ends are encoded too", "%20%F0%9F%9A%80%20".to_string(), percent_encode(" 🚀 "));
+    expect("an empty name stays empty", String::new(), percent_encode(""));
+    for byte in *b"\0!\"#$'(),:;<>?@[\\]^`{|}\x7f" {
+        expect(rule, format!("%{byte:02X}"), percent_encode(&char::from(byte).to_string()));
+    }
 }
 
 // Responses.
@@ -213,6 +243,60 @@ fn part_e_a_head_is_read_once_it_is_whole() {
         "length, retry_after_s, date",
         (first.len(), None, Some("08:49:37".into())),
         (read.length, read.retry_after_s, read.date),
+    );
+
+    check_that_only_the_head_is_parsed();
+    check_that_header_names_match_exactly();
+}
+
+#[track_caller]
+fn complete_head(bytes: &[u8]) -> Head {
+    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(80)]);
+    let rule = format!("a complete head is parsed; {} bytes that start with {start:?}", bytes.len());
+    let parsed = expect_ok(&rule, "a head", head(bytes));
+    expect_ok(&rule, "a head", parsed.ok_or("Ok(None)"))
+}
+
+/// Unusual but valid heads arrive alone, and then together with a long binary body.
+fn check_that_only_the_head_is_parsed() {
+    let padding = "a".repeat(LONGEST_HEAD - "HTTP/1.1 400 Bad\r\nX: \r\n\r\n".len());
+    let longest = format!("HTTP/1.1 400 Bad\r\nX: {padding}\r\n\r\n");
+    let heads: [&[u8]; 4] = [
+        b"HTTP/1.1 400 \r\n\r\n",
+        b"HTTP/1.1 400 Bad\r\nX-Empty:\r\n\r\n",
+        b"HTTP/1.1 400 Bad\r\nServer: caf\xe9\r\n\r\n",
+        longest.as_bytes(),
+    ];
+
+    for bytes in heads {
+        for body_length in [0, 2 * LONGEST_HEAD] {
+            let mut response = bytes.to_vec();
+            response.resize(bytes.len() + body_length, 0xff);
+            let parsed = complete_head(&response);
+            expect_labeled(
+                format!("a head's length counts its bytes, and not the {body_length} bytes of the body"),
+                "status, length",
+                (400, bytes.len()),
+                (parsed.status, parsed.length),
+            );
+        }
+    }
+}
+
+/// Headers with similar names precede and follow those that the client uses.
+fn check_that_header_names_match_exactly() {
+    let similar = "X-Retry-After: 1\r\nRetry-After-Ms: 2\r\nProxy-Connection: close\r\nX: Date: 1\r\n";
+    let text = format!(
+        "HTTP/1.1 400 Bad\r\n{similar}Retry-After:7\r\nCONTENT-LENGTH:\t3\r\nX-Influxdb-Version: Cloud\r\n{similar}\r\n"
+    );
+
+    let parsed = complete_head(text.as_bytes());
+
+    expect_labeled(
+        format!("a header is found by its whole name, and needs no space after its colon; head {text:?}"),
+        "retry_after_s, body, keep, version, date",
+        (Some(7), Body::Length(3), true, Some("Cloud".to_string()), None),
+        (parsed.retry_after_s, parsed.body, parsed.keep, parsed.version, parsed.date),
     );
 }
 
@@ -276,11 +360,25 @@ fn part_e_a_body_ends_as_its_head_says() {
         (200, "Transfer-Encoding: chunked\r\nContent-Length: 2", Body::Chunked, true),
         (200, "Content-Length: two", Body::ToTheEnd, false),
         (599, "Content-Length: 2\r\nConnection: keep-alive", Body::Length(2), true),
+        (200, "Content-Length: 0", Body::Length(0), true),
+        (200, "Content-Length: 5000000000", Body::Length(5_000_000_000), true),
+        (200, "Content-Length: -1", Body::ToTheEnd, false),
+        (200, "Connection: keep-alive", Body::ToTheEnd, false),
+        (301, "Content-Length: 2", Body::Length(2), true),
+        (200, "transfer-encoding: gzip, Chunked", Body::Chunked, true),
+        (200, "Transfer-Encoding: chunked\r\nconnection: CLOSE", Body::Chunked, false),
+        (204, "Connection: close", Body::Length(0), false),
     ] {
         let text = format!("HTTP/1.1 {status} X\r\n{headers}\r\n\r\n");
         let rule = format!("the first case that applies determines the body; head {text:?}");
         expect_labeled(rule, "body, keep", (body, keep), read(&text));
     }
+    expect_labeled(
+        "an HTTP/1.0 connection is not reused, even after a 204 with `Connection: keep-alive`",
+        "body, keep",
+        (Body::Length(0), false),
+        read("HTTP/1.0 204 No Content\r\nConnection: keep-alive\r\n\r\n"),
+    );
 }
 
 /// TLS, SSH and other responses that are not HTTP/1.x are rejected, and so is an overlong head.
@@ -301,6 +399,11 @@ fn part_e_what_does_not_speak_http_is_found_out() {
         b"HTTP/1.1 0200 X\r\n\r\n",
         b"HTTP/1.2 200 OK\r\n\r\n",
         b"\x16\x02\x01",
+        b"\x17\x03\x03",
+        b"HX",
+        b"HTTPS",
+        b"HTTP/1.10 200 OK\r\n\r\n",
+        b"HTTP/1.1 099 X\r\n\r\n",
     ] {
         let got = head(other);
         expect_that(
@@ -321,6 +424,12 @@ fn part_e_what_does_not_speak_http_is_found_out() {
         head(&endless[..LONGEST_HEAD]),
     );
     expect("a TLS handshake is recognized", Err(NotHttp::Tls), head(&[0x16, 0x03, 0x03, 0, 2]));
+    expect("two bytes are enough to recognize TLS", Err(NotHttp::Tls), head(&[0x15, 0x03]));
+    expect(
+        "an incomplete head of LONGEST_HEAD + 1 bytes is rejected",
+        Err(NotHttp::TooLong),
+        head(&endless[..=LONGEST_HEAD]),
+    );
 }
 
 /// Each status gives the right verdict, and a 400 rejects lines only if its body blames one.
@@ -404,6 +513,35 @@ fn part_e_a_status_says_what_to_do() {
         let rule = format!("the first matching row applies; status {status}, Retry-After: 3, body {body:?}");
         expect(rule, expected, verdict(status, Some(3), body));
     }
+
+    expect("a 400 with Retry-After: 0 is retried", Verdict::Later(Some(0)), verdict(400, Some(0), ""));
+    expect(
+        "a 422 that blames a line is Malformed despite Retry-After",
+        Verdict::Malformed,
+        verdict(422, Some(3), "unable to parse"),
+    );
+    check_that_other_statuses_decide_alone();
+}
+
+/// Except for 400 and 422, neither the body nor `Retry-After` changes the kind of verdict.
+fn check_that_other_statuses_decide_alone() {
+    for status in (100..600).filter(|status| ![400, 422].contains(status)) {
+        for retry_after_s in [None, Some(0), Some(3600)] {
+            let expected = match status {
+                200..=299 => Verdict::Taken,
+                413 => Verdict::TooLarge,
+                502 | 504 => Verdict::Away,
+                408 | 425 | 429 | 500.. => Verdict::Later(retry_after_s),
+                _ => Verdict::Refused,
+            };
+            for body in ["", "partial write"] {
+                let rule = format!(
+                    "the status decides; status {status}, Retry-After {retry_after_s:?}, body {body:?}"
+                );
+                expect(rule, expected, verdict(status, retry_after_s, body));
+            }
+        }
+    }
 }
 
 // Backoff.
@@ -440,6 +578,26 @@ fn part_e_pauses_double_up_to_the_longest_and_are_drawn() {
             delays.len() > 20,
             delays.len(),
         );
+        expect_that(
+            format!("after {failures} failures, the jitter covers the whole range"),
+            &format!("some of 200 delays below {} µs, and some above {} µs", whole * 5 / 8, whole * 7 / 8),
+            least < whole * 5 / 8 && most > whole * 7 / 8,
+            least..=most,
+        );
+    }
+
+    // With a first delay of 3 µs, it takes 35 failures to exceed a maximum of 10 hours.
+    let max_us = 10 * 3600 * SECOND;
+    let mut backoff = Backoff::new(3, max_us, 7);
+    for failures in 1..=40_u32 {
+        let nominal_us = max_us.min(3_u64 << (failures - 1));
+        let delay_us = backoff.pause_us(failures, None);
+        expect_that(
+            format!("the delay doubles until it reaches the maximum; {failures} failures, starting at 3 µs"),
+            &format!("{} to {nominal_us} µs", nominal_us / 2),
+            (nominal_us / 2..=nominal_us).contains(&delay_us),
+            delay_us,
+        );
     }
 }
 
@@ -465,6 +623,24 @@ fn part_e_what_the_server_asks_for_is_heeded_up_to_a_bound() {
     let delay = Backoff::new(1 << 30, 1 << 32, 7).pause_us(41, Some(1));
     let rule = "the client's own delay applies if it is longer than Retry-After, even above five minutes";
     expect_that(rule, "2^31 to 2^32 µs", (1 << 31..=1 << 32).contains(&delay), delay);
+
+    expect(
+        "Retry-After also applies after 9 failures; delay in µs",
+        299 * SECOND,
+        backoff.pause_us(9, Some(299)),
+    );
+
+    // The client's own delay is 2 to 4 s, so either delay may be the longer one.
+    let mut backoff = Backoff::new(4 * SECOND, 4 * SECOND, 7);
+    let delays: BTreeSet<u64> = (0..200).map(|_| backoff.pause_us(1, Some(3))).collect();
+    let shortest = delays.first().copied().unwrap_or(0);
+    let longest = delays.last().copied().unwrap_or(0);
+    expect_that(
+        "Retry-After: 3 is compared with the delay after its jitter",
+        "200 delays that start at exactly 3 s, and end above 3 s but within 4 s",
+        shortest == 3 * SECOND && longest > 3 * SECOND && longest <= 4 * SECOND,
+        shortest..=longest,
+    );
 }
 
 // The delivery state machine, in virtual time.
@@ -607,6 +783,25 @@ fn part_e_what_a_dead_server_had_just_acknowledged_is_sent_again() {
     );
     delivery.broke(until_us + 3 * SECOND);
     expect("a closed connection does not rewind `sent` past settled lines", again.to, delivery.sent());
+
+    check_that_a_busy_server_may_crash_too();
+}
+
+/// The server acknowledges a batch, is busy at the next one, and then crashes.
+fn check_that_a_busy_server_may_crash_too() {
+    let mut delivery = delivery(16);
+    let second = Batch { from: 80, to: 160, lines: 8 };
+    delivery.answered(0, Batch { from: 0, to: 80, lines: 8 }, Verdict::Taken);
+    delivery.answered(0, second, Verdict::Later(None));
+
+    delivery.answered(SECOND, second, Verdict::Away);
+
+    expect_labeled(
+        "the verdict Away also rewinds after another failure; verdicts Taken, Later, Away",
+        "sent, settled after 100 s",
+        (0, 0),
+        (delivery.sent(), delivery.settle(100 * SECOND)),
+    );
 }
 
 /// Delivery finishes even if the server closes the connection after every response.
@@ -684,6 +879,22 @@ fn part_e_what_is_settled_need_not_be_kept() {
         "a batch settles when exactly `settle_us` has passed; settled offset",
         80,
         delivery.settle(2 * SECOND + 5),
+    );
+
+    check_that_a_batch_at_time_0_waits_too();
+}
+
+/// The sender's clock starts at 0, so it can be less than the settle period.
+fn check_that_a_batch_at_time_0_waits_too() {
+    let mut delivery = delivery(8);
+
+    delivery.answered(0, Batch { from: 0, to: 80, lines: 8 }, Verdict::Taken);
+
+    expect_labeled(
+        "the last batch, acknowledged at time 0, also waits for the settle period of 2 s",
+        "settled after 1 s, settled after 2 s",
+        (0, 80),
+        (delivery.settle(SECOND), delivery.settle(2 * SECOND)),
     );
 }
 
@@ -804,6 +1015,14 @@ fn part_e_who_is_refused_waits_long_and_loses_nothing() {
     );
 }
 
+/// In 300 random series of responses, every verdict has its documented effect, and the right batches settle.
+#[test]
+fn part_e_verdicts_apply_in_every_state() {
+    for seed in 0..300 {
+        delivery_model::check_random_responses(seed);
+    }
+}
+
 // Tests of the spool, the on-disk queue of lines for the database.
 
 /// A batch consists of complete lines, up to the limit.
@@ -816,6 +1035,11 @@ fn part_e_a_batch_is_whole_lines() {
         ("abc", 1, None),
         ("", 1, None),
         ("\n\n\n", 3, Some(3)),
+        ("a\nb\n", 0, Some(2)),
+        ("a", 0, None),
+        ("a\nbb\nccc\n", usize::MAX, Some(9)),
+        ("ü\r\nü\r\nü\r", 3, Some(8)),
+        ("\n# a\nb\n", 2, Some(5)),
     ] {
         expect(
             format!("a batch consists of complete lines, up to the limit; input {bytes:?}, max_lines {most}"),
@@ -823,6 +1047,11 @@ fn part_e_a_batch_is_whole_lines() {
             batch_length(bytes.as_bytes(), most),
         );
     }
+    expect(
+        "a batch's bytes need not be UTF-8; input 0xff, newline, 0xc3",
+        Some(2),
+        batch_length(b"\xff\n\xc3", 2),
+    );
 }
 
 fn spooled(spool: &mut Spool, most_lines: usize) -> String {
@@ -919,6 +1148,32 @@ fn part_e_a_spool_has_a_bound_and_a_sound_mark() {
         "m f=1\nm f=2\n".to_string(),
         spooled(&mut spool, 10),
     );
+
+    check_that_an_append_is_all_or_nothing();
+}
+
+/// A spool of 12 bytes gets lines of which only some would fit.
+fn check_that_an_append_is_all_or_nothing() {
+    let dir = temp_dir();
+    let path = dir.path().join("s");
+    let mut spool = expect_ok("a spool can be opened", "a spool", Spool::open(&path, 12));
+
+    for (lines, fits, file) in [
+        ("m f=1\nm f=2\nm f=3\n", false, ""),
+        ("m f=4\n", true, "m f=4\n"),
+        ("m f=5\nm f=6\n", false, "m f=4\n"),
+        ("ü f=7\n", false, "m f=4\n"),
+        ("m f=8\n", true, "m f=4\nm f=8\n"),
+        ("", true, "m f=4\nm f=8\n"),
+    ] {
+        let result = expect_ok("a full spool is not an error", "Ok", spool.append(lines));
+        expect_labeled(
+            format!("a spool of 12 bytes appends all of the bytes or none; input {lines:?}"),
+            "result, file",
+            (fits, file.to_string()),
+            (result, std::fs::read_to_string(&path).unwrap_or_default()),
+        );
+    }
 }
 
 // End-to-end tests against a scripted server on the loopback interface.
@@ -1378,6 +1633,7 @@ fn part_e_a_check_tells_token_bucket_and_lines_apart() {
         diagnose(&no_token),
     );
     check_that_the_first_matching_case_applies();
+    check_that_each_case_is_reported_in_full();
 }
 
 fn check_that_the_first_matching_case_applies() {
@@ -1392,6 +1648,11 @@ fn check_that_the_first_matching_case_applies() {
         (404, "unable to parse", Some("address")),
         (429, "", Some("server")),
         (301, "", Some("server")),
+        (401, "unable to parse", Some("token")),
+        (403, "no access to this bucket of the organization", Some("token")),
+        (404, "no such page on example.org", Some("address")),
+        (413, "", Some("server")),
+        (500, "incorrect influx line", Some("server")),
     ] {
         let write = Some(Ok((status, body.to_string())));
         let findings = diagnose(&Observed { write, has_token: true, ..Observed::default() });
@@ -1401,6 +1662,55 @@ fn check_that_the_first_matching_case_applies() {
             format!("the first matching case applies; failed findings for status {status}, body {body:?}");
         expect(rule, Vec::from_iter(failed), got);
     }
+}
+
+/// No body contains a value that a finding must mention, so repeating the body is not enough.
+fn check_that_each_case_is_reported_in_full() {
+    for has_token in [false, true] {
+        let unauthorized = if has_token { "401" } else { "INFLUX_TOKEN" };
+        for (status, body, what, mentions) in [
+            (401, "no", "token", &[unauthorized][..]),
+            (403, "no", "token", &["write"]),
+            (400, "", "org", &[]),
+            (400, "no", "request", &[]),
+            (404, "no such bucket", "bucket", &["latencies", "acme"]),
+            (404, "no such organization", "bucket", &["latencies", "acme"]),
+            (429, "no", "server", &["429"]),
+            (500, "no", "server", &["500"]),
+            (599, "no", "server", &["599"]),
+        ] {
+            expect_finding_about(&findings_for_write(status, body, has_token), what, mentions, true);
+        }
+
+        for (status, body, passed) in [
+            (400, "unable to parse", &["token", "bucket", "lines"][..]),
+            (422, "partial write", &["token", "bucket", "lines"]),
+            (400, "incorrect influx line", &["token", "bucket", "lines", "history"]),
+            (200, "", &["token", "bucket", "lines", "history"]),
+            (299, "", &["token", "bucket", "lines", "history"]),
+        ] {
+            let found = findings_for_write(status, body, has_token);
+            for what in passed {
+                expect_finding_about(&found, what, &[], false);
+            }
+        }
+        expect_finding_about(&findings_for_write(200, "", has_token), "lines", &["200"], false);
+    }
+}
+
+/// Diagnoses the response to a write to the bucket `latencies` of the organization `acme`.
+fn findings_for_write(status: u16, body: &str, has_token: bool) -> Vec<(String, bool)> {
+    let observed = Observed {
+        write: Some(Ok((status, body.to_string()))),
+        has_token,
+        bucket: "latencies".into(),
+        org: "acme".into(),
+        ..Observed::default()
+    };
+    diagnose(&observed)
+        .into_iter()
+        .map(|finding| (format!("{}: {}", finding.what, finding.says), finding.wrong))
+        .collect()
 }
 
 /// The check distinguishes an unknown host, a closed port, a timeout, a disconnect, SSH and TLS.
@@ -1472,6 +1782,12 @@ fn part_e_a_clock_that_is_wrong_is_found_to_the_second() {
         (8 * second, 12 * second),
         clock_range_ns(20, 9 * second, 12 * second),
     );
+    expect_labeled(
+        "local times are not rounded; date 5 s, local times 9.25 s and 9.5 s",
+        "min ns, max ns",
+        (-4_500_000_000, -3_250_000_000),
+        clock_range_ns(5, 9_250_000_000, 9_500_000_000),
+    );
     for (date_s, local_ns) in [(i64::MAX, 0), (1, i64::MIN)] {
         let rule = format!("the bounds saturate; date {date_s} s, local time {local_ns} ns");
         expect_labeled(
@@ -1521,6 +1837,11 @@ fn part_e_a_name_in_a_query_is_no_more_than_a_name() {
         ("${x}", r#""\${x}""#),
         ("a$b", r#""a$b""#),
         ("US$", r#""US$""#),
+        ("", r#""""#),
+        (r#""a""#, r#""\"a\"""#),
+        ("$${", r#""$\${""#),
+        ("$a{b}", r#""$a{b}""#),
+        (" ü'\u{1}\u{a0} ", "\" ü'\u{1}\u{a0} \""),
         ("a\r\tb", r#""a\r\tb""#),
         (r"\${a}${b}", r#""\\\${a}\${b}""#),
     ] {

@@ -103,6 +103,7 @@ impl Reply {
     /// Combines this reply, received at `t4`, with the request that was sent at `t1`.
     ///
     /// Returns `None` if the reply carries a different `t1`, which means that it answers another request.
+    /// Nothing else is checked here, because [`Exchange::delay_ns`] validates the timestamps.
     pub fn exchange(&self, t1: i64, t4: i64) -> Option<Exchange> {
         // solution: begin — Part D: match a reply with its request
         if self.t1 != t1 {

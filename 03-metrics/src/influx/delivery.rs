@@ -163,7 +163,8 @@ impl Delivery {
     }
 
     /// Updates the delivery state with `verdict`, the classified response to `batch`. The batch must start at
-    /// `sent`.
+    /// `sent`. Each row applies whatever the earlier responses were, and the batch size changes only where a
+    /// row or its helper says so.
     ///
     /// | verdict | effect | result |
     /// |---|---|---|

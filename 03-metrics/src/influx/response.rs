@@ -50,7 +50,8 @@ pub struct Head {
 }
 
 /// Parses the response head at the start of `bytes`. Returns `None` if its final `\r\n\r\n` has not arrived
-/// yet.
+/// yet. The bytes after the head do not count toward [`LONGEST_HEAD`]. Neither they nor the headers have to
+/// be UTF-8.
 ///
 /// Header names are case-insensitive, and values are trimmed. [`Head::body`] is the first case that applies:
 ///

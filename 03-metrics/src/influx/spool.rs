@@ -317,7 +317,7 @@ impl Spool {
 /// Returns the length in bytes of the first `max_lines` complete lines of `bytes`, including their newlines,
 /// or of all complete lines if there are fewer.
 ///
-/// A `max_lines` of 0 counts as 1. Returns `None` if `bytes` contains no `\n`.
+/// A `max_lines` of 0 counts as 1. Returns `None` if `bytes` contains no `\n`. The bytes need not be UTF-8.
 pub fn batch_length(bytes: &[u8], max_lines: usize) -> Option<usize> {
     // solution: begin — Part E: find the length of the next batch
     let ends = bytes.iter().enumerate().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| at + 1);

@@ -20,7 +20,8 @@ impl Peer {
     /// Handles FIND_NODE by replying with `Nodes`: the k known contacts closest to `target`, closest first.
     ///
     /// The reply omits the requester, whose id is `asker`. It includes contacts that are farther from
-    /// `target` than this node is, because a lookup must find all k closest nodes.
+    /// `target` than this node is, because a lookup must find all k closest nodes. It is sent even if it has
+    /// no contacts.
     pub(crate) fn answer_find_node(&self, from: Address, rpc: Id, asker: Id, target: Id, ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: answer a FindNode
         self.send(from, Message::Nodes { rpc, nodes: self.table.closest(target, asker) }, ctx);

@@ -98,8 +98,8 @@ impl Lookup {
         // solution: end
     }
 
-    /// Records that candidate `id` has replied with the contacts `found`. Does nothing if `id` is not a
-    /// candidate.
+    /// Records that candidate `id` has replied with the contacts `found`, which may be in any order. Does
+    /// nothing if `id` is not a candidate.
     ///
     /// The candidate becomes [`Standing::Answered`], and the contacts become candidates one hop beyond it. If
     /// one of them is closer than every previous candidate, `without_progress` is reset to 0. Otherwise it

@@ -172,7 +172,8 @@ impl Peer {
     /// Each of them is sent a `Store` through [`Peer::request`] with `Why::Store(number)`, and
     /// `search.storing` is set to their count. A lookup never returns its own initiator, so this node also
     /// stores the value with [`Peer::keep`] if, and only if, `found` has fewer than k nodes or this node is
-    /// closer to the key than the last of them.
+    /// closer to the key than the last of them. That includes a key that it already stores, because the value
+    /// may be an update.
     fn store(&mut self, number: u32, found: &[Contact], value: Value, lives: Duration, ctx: &mut Ctx<'_>) {
         let Some(search) = self.searches.get_mut(&number) else { return };
         let me = self.id;
@@ -223,10 +224,10 @@ impl Peer {
     /// Finishes search `number` because node `holder` has returned `value` with the remaining TTL `lives`,
     /// and caches the value along the lookup path (§2.3).
     ///
-    /// The closest candidate that has replied without the value, if there is one, is sent a `Store` with
-    /// [`Why::Gift`]. `holder` is not yet marked as answered. If n candidates, in any state, are closer to
-    /// the key than the receiver, the TTL of the copy is `lives` halved n / k times (rounded down, and at
-    /// most 16 times).
+    /// The closest candidate that has replied without the value, if there is one, is sent a `Store` through
+    /// [`Peer::request`], with [`Why::Gift`]. `holder` is not yet marked as answered. If n candidates, in any
+    /// state, are closer to the key than the receiver, the TTL of the copy is `lives` halved n / k times
+    /// (rounded down, and at most 16 times).
     fn found(&mut self, number: u32, holder: Id, value: Value, lives: Duration, ctx: &mut Ctx<'_>) {
         let Some(Search { mut lookup, goal, .. }) = self.searches.remove(&number) else { return };
         let key = lookup.target;

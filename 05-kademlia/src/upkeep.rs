@@ -87,6 +87,9 @@ impl Peer {
 
     /// Continues the join once the routing table has its first contact: starts a lookup of this node's own
     /// id, with [`Goal::Join`] (§2.3). A node in client mode skips the lookup.
+    ///
+    /// Every call needs the lookup, also when the node joins again after a failed attempt or a restart. The
+    /// first node of a network makes this call once others have contacted it.
     pub(crate) fn found_network(&mut self, ctx: &mut Ctx<'_>) {
         self.has_joined = true;
         self.tries = 0;
@@ -121,7 +124,8 @@ impl Peer {
     }
 
     /// Refreshes bucket number `shared` by starting one lookup, with [`Goal::Refresh`], of a random id in its
-    /// range (§2.3). Each call must use a new random id.
+    /// range (§2.3). Each call must use a new random id. The lookup is needed even if the bucket is empty or
+    /// full, or if all contacts are stale.
     ///
     /// [`Peer::search`] restarts the bucket's refresh timer.
     pub(crate) fn refresh(&mut self, shared: usize, ctx: &mut Ctx<'_>) {
@@ -231,7 +235,8 @@ impl Peer {
     /// Republishes the value under `key` to the nodes that are now closest to it, by starting a search with
     /// [`Goal::Store`] and no client (§2.5).
     ///
-    /// The value keeps its remaining TTL. Does nothing if the value is missing or has expired.
+    /// The value is the one in `self.values`, even if this node once published another, and it keeps its
+    /// remaining TTL. Does nothing if the value is missing or has expired.
     pub(crate) fn replicate(&mut self, key: Id, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: replicate a value
         let now = ctx.now();

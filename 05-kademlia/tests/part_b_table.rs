@@ -5,7 +5,10 @@ mod network;
 use kademlia::bucket::{Bucket, Entry, Heard};
 use kademlia::table::Table;
 use kademlia::{Contact, Id};
-use network::{HOUR, SECOND, contact, expect_contacts, expect_labeled, id, k_closest, random_contacts};
+use network::{
+    HOUR, SECOND, contact, expect_contacts, expect_labeled, expect_step, generator, id, k_closest,
+    random_contacts,
+};
 use simnet::Time;
 use simnet::rule::expect_that;
 use std::time::Duration;
@@ -185,6 +188,132 @@ fn part_b_contact_keeps_its_address_while_that_answers() {
     );
 }
 
+/// A model of a bucket: one list of all its contacts, in the order in which they last moved.
+struct Model {
+    k: usize,
+    quiet: Duration,
+    records: Vec<Record>,
+}
+
+struct Record {
+    entry: Entry,
+    is_spare: bool,
+}
+
+impl Model {
+    fn entries(&self) -> Vec<Entry> {
+        self.records.iter().filter(|record| !record.is_spare).map(|record| record.entry.clone()).collect()
+    }
+
+    fn spares(&self) -> Vec<Contact> {
+        self.records.iter().filter(|record| record.is_spare).map(|record| record.entry.contact).collect()
+    }
+
+    fn position(&self, id: Id) -> Option<usize> {
+        self.records.iter().position(|record| record.entry.contact.id == id)
+    }
+
+    fn heard(&mut self, contact: Contact, now: Time) -> Heard {
+        let entry = Entry { contact, seen: now, silent: false };
+        if let Some(index) = self.position(contact.id) {
+            let old = self.records.remove(index);
+            if !old.is_spare {
+                let is_confirmed = old.entry.silent || old.entry.contact == contact;
+                self.records.push(if is_confirmed { Record { entry, is_spare: false } } else { old });
+                return Heard::Known;
+            }
+        }
+
+        let is_spare = self.entries().len() == self.k;
+        self.records.push(Record { entry, is_spare });
+        if !is_spare {
+            return Heard::Added;
+        }
+        let spares = self.spares();
+        if spares.len() > self.k {
+            self.records.retain(|record| record.entry.contact != spares[0]);
+        }
+
+        let head = self.records.iter_mut().find(|record| !record.is_spare).expect("the bucket is full");
+        if now < head.entry.seen + self.quiet {
+            return Heard::Spare;
+        }
+        head.entry.seen = now;
+        Heard::Doubted(head.entry.contact)
+    }
+
+    fn failed(&mut self, id: Id, now: Time) {
+        let Some(index) = self.position(id) else { return };
+        if self.records[index].is_spare {
+            self.records.remove(index);
+        } else if let Some(&newest) = self.spares().last() {
+            self.records.remove(index);
+            // The replacement now fits, as if it had just sent a message.
+            self.heard(newest, now);
+        } else {
+            self.records[index].entry.silent = true;
+        }
+    }
+}
+
+/// Formats a contact, as in `8001 at n1`.
+fn describe_contact(contact: &Contact) -> String {
+    format!("{:.4} at {}", contact.id, contact.address)
+}
+
+/// Formats a bucket, as in `entries = [8001 at n1 (seen at 3s, stale)], spares = [8002 at n2]`.
+fn describe_bucket(entries: &[Entry], spares: &[Contact]) -> String {
+    let mut described = Vec::new();
+    for Entry { contact, seen, silent } in entries {
+        let liveness = if *silent { "stale" } else { "live" };
+        described.push(format!(
+            "{} (seen at {:?}, {liveness})",
+            describe_contact(contact),
+            *seen - Time::ZERO
+        ));
+    }
+    let spares: Vec<String> = spares.iter().map(describe_contact).collect();
+    format!("entries = [{}], spares = [{}]", described.join(", "), spares.join(", "))
+}
+
+#[test]
+fn part_b_bucket_agrees_with_a_model() {
+    // Messages and timeouts alternate at random. There are so few ids and addresses that they often repeat.
+    for seed in 0..60 {
+        let mut random = generator(seed);
+        let k = random.between(1..5) as usize;
+        let quiet = SECOND * random.between(1..8) as u32;
+        let ids = 2 * k as u64 + 2; // Enough to overflow both the bucket and its replacement cache.
+        let mut bucket = Bucket::default();
+        let mut model = Model { k, quiet, records: Vec::new() };
+
+        for second in 0..60 {
+            let before = describe_bucket(bucket.entries(), bucket.spares());
+            let id = member(random.between(0..ids) as u8).id;
+            let is_timeout = random.between(0..3) == 0;
+            let (rule, call) = if is_timeout {
+                bucket.failed(id, at(second));
+                model.failed(id, at(second));
+                (
+                    "a timeout changes exactly what the contract of `failed` lists",
+                    format!("failed({id:.4}, {second}s)"),
+                )
+            } else {
+                let sender = contact(random.between(1..3) as u32, id);
+                let call =
+                    format!("heard({}, {second}s, k = {k}, quiet = {quiet:?})", describe_contact(&sender));
+                let expected = format!("{:?}", model.heard(sender, at(second)));
+                let got = format!("{:?}", bucket.heard(sender, at(second), k, quiet));
+                expect_step("`heard` returns the case that applies", &before, &call, &expected, &got);
+                ("a message changes exactly what the contract of `heard` lists", call)
+            };
+
+            let expected = describe_bucket(&model.entries(), &model.spares());
+            expect_step(rule, &before, &call, &expected, &describe_bucket(bucket.entries(), bucket.spares()));
+        }
+    }
+}
+
 #[test]
 fn part_b_table_sorts_contacts_by_the_bits_that_they_share() {
     let mut table = Table::new(Id::default(), K, QUIET);
@@ -292,4 +421,77 @@ fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
     expect_omitted("a stale requester is omitted too", &all[..1], &got);
     let rule = "closest returns the k closest stale contacts other than the requester, closest first";
     expect_contacts(rule, "closest()", &all[1..4], &got);
+}
+
+#[test]
+fn part_b_table_agrees_with_a_model() {
+    // The model is a list of buckets. The contacts fall into buckets at both ends of the table, and around bit
+    // 128, where the two parts of a `Distance` meet.
+    const BUCKETS: [usize; 7] = [0, 1, 2, 9, 127, 128, 156];
+    let me = Id::of("me");
+    let quiet = 5 * SECOND;
+    for seed in 0..30 {
+        let mut random = generator(seed);
+        let k = random.between(1..5) as usize;
+        let mut nodes = random_contacts(random.between(1..25) as u32);
+        for node in &mut nodes {
+            node.id = me.sharing(*random.pick(&BUCKETS), node.id);
+        }
+        let ids: Vec<Id> = nodes.iter().map(|node| node.id).chain([me, Id::CLIENT]).collect();
+        let mut table = Table::new(me, k, quiet);
+        let mut model: Vec<Bucket> = Vec::new();
+
+        for second in 0..60 {
+            let node = *random.pick(&nodes);
+            let index = me.shared_bits(node.id);
+            let is_timeout = index < model.len() && random.between(0..2) == 0;
+            if is_timeout {
+                table.failed(node.id, at(second));
+                model[index].failed(node.id, at(second));
+            } else {
+                model.resize(model.len().max(index + 1), Bucket::default());
+                let expected = model[index].heard(node, at(second), k, quiet);
+                let rule = "the table passes every message to the sender's bucket, and returns its result";
+                expect_labeled(rule, "heard()", expected, table.heard(node, at(second)));
+            }
+
+            expect_buckets(&model, &table);
+            let target = *random.pick(&ids);
+            let asker = *random.pick(&ids);
+            expect_closest(&table, k, target, asker);
+        }
+    }
+}
+
+#[track_caller]
+fn expect_buckets(expected: &[Bucket], table: &Table) {
+    let rule = "the table grows just enough for each contact, and never shrinks";
+    expect_labeled(rule, "buckets", expected.len(), table.buckets().len());
+    for (expected, got) in expected.iter().zip(table.buckets()) {
+        expect_labeled("a message updates the sender's bucket, and no other", "bucket", expected, got);
+    }
+}
+
+/// Compares `closest` with a brute-force search of the table.
+#[track_caller]
+fn expect_closest(table: &Table, k: usize, target: Id, asker: Id) {
+    let mut live = Vec::new();
+    let mut stale = Vec::new();
+    for entry in table.buckets().iter().flat_map(Bucket::entries) {
+        if entry.contact.id == asker {
+            continue;
+        }
+        if entry.silent { stale.push(entry.contact) } else { live.push(entry.contact) }
+    }
+
+    let (rule, eligible) = if live.is_empty() {
+        (
+            "without a live contact, closest returns the k closest stale ones, without requester and spares",
+            stale,
+        )
+    } else {
+        ("closest returns the k closest live contacts, without requester and spares", live)
+    };
+    let label = format!("with k = {k}, closest({target}, {asker})");
+    expect_contacts(rule, &label, &k_closest(&eligible, target, k), &table.closest(target, asker));
 }

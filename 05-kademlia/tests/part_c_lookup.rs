@@ -2,15 +2,15 @@
 
 mod network;
 
-use kademlia::lookup::Lookup;
+use kademlia::lookup::{Candidate, Lookup, Standing};
 use kademlia::table::Table;
 use kademlia::{Contact, Id, Message};
 use network::{
-    HOUR, contact, expect_contacts, expect_labeled, id, introduce, k_closest, peer, random_contacts, replies,
-    settings,
+    HOUR, contact, expect_contacts, expect_labeled, expect_step, generator, id, introduce, k_closest,
+    node_of, peer, random_contacts, replies, settings,
 };
 use simnet::rule::expect_that;
-use simnet::{NodeId, Time};
+use simnet::{NodeId, Random, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Returns a contact whose id starts with the byte `distance`. The tests look up the id 0, so a smaller byte
@@ -148,6 +148,167 @@ fn part_c_lookup_ends_when_the_k_nearest_have_answered() {
     expect_over("a lookup whose candidates have all failed is complete", true, &lookup);
 }
 
+/// A model of a lookup. The node at address n is at distance n from the target, so node 0 has the target's id.
+struct Model {
+    k: usize,
+    alpha: usize,
+    candidates: BTreeMap<NodeId, Candidate>,
+    without_progress: usize,
+}
+
+impl Model {
+    fn add(&mut self, contacts: &[Contact], hop: u8) {
+        for &contact in contacts {
+            let candidate = Candidate { contact, standing: Standing::Unasked, hop };
+            self.candidates.entry(node_of(contact)).or_insert(candidate);
+        }
+    }
+
+    fn set(&mut self, contact: Contact, standing: Standing) {
+        self.candidates.get_mut(&node_of(contact)).expect("the contact is a candidate").standing = standing;
+    }
+
+    /// Returns the candidates that are in one of the states `standings`, closest first.
+    fn in_states(&self, standings: &[Standing]) -> Vec<Candidate> {
+        self.candidates
+            .values()
+            .filter(|candidate| standings.contains(&candidate.standing))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns those of the k closest candidates that have not failed whose reply is still missing.
+    fn awaited(&self) -> Vec<Candidate> {
+        let mut awaited =
+            self.in_states(&[Standing::Unasked, Standing::Asked, Standing::Slow, Standing::Answered]);
+        awaited.truncate(self.k);
+        awaited.retain(|candidate| candidate.standing != Standing::Answered);
+        awaited
+    }
+
+    fn query(&mut self) -> Vec<Contact> {
+        let limit = if self.without_progress >= self.alpha { self.k } else { self.alpha };
+        let mut queried = Vec::new();
+        for Candidate { contact, standing, .. } in self.awaited() {
+            if standing == Standing::Unasked && self.in_states(&[Standing::Asked]).len() < limit {
+                self.set(contact, Standing::Asked);
+                queried.push(contact);
+            }
+        }
+        queried
+    }
+
+    fn reply(&mut self, sender: &Candidate, found: &[Contact]) {
+        let is_progress = found.iter().any(|new| self.candidates.keys().all(|old| node_of(*new) < *old));
+        self.without_progress = if is_progress { 0 } else { self.without_progress + 1 };
+        self.set(sender.contact, Standing::Answered);
+        self.add(found, sender.hop + 1);
+    }
+
+    fn describe(&self) -> String {
+        let Model { k, alpha, without_progress, .. } = self;
+        let candidates = describe_candidates(self.candidates.values());
+        format!("k = {k}, alpha = {alpha}, {without_progress} replies without progress, {candidates}")
+    }
+}
+
+/// Formats candidates, as in `candidates = [n3 Asked at hop 2]`.
+fn describe_candidates<'a>(candidates: impl Iterator<Item = &'a Candidate>) -> String {
+    let mut described = Vec::new();
+    for Candidate { contact, standing, hop } in candidates {
+        described.push(format!("{} {standing:?} at hop {hop}", contact.address));
+    }
+    format!("candidates = [{}]", described.join(", "))
+}
+
+/// Formats the addresses of contacts, as in `[n3, n7]`.
+fn addresses(contacts: &[Contact]) -> String {
+    let addresses: Vec<String> = contacts.iter().map(|contact| contact.address.to_string()).collect();
+    format!("[{}]", addresses.join(", "))
+}
+
+/// Returns 0 to `k` random elements of `nodes`, in their original order.
+fn sample(random: &mut Random, nodes: &[Contact], k: usize) -> Vec<Contact> {
+    let mut sample = nodes.to_vec();
+    random.shuffle(&mut sample);
+    sample.truncate(random.between(0..k as u64 + 1) as usize);
+    sample.sort_by_key(|contact| contact.address);
+    sample
+}
+
+#[test]
+fn part_c_lookup_agrees_with_a_model() {
+    // Queries are answered, become slow and time out in random order.
+    let target = Id::of("target");
+    for seed in 0..150 {
+        let mut random = generator(seed);
+        let k = random.between(1..8) as usize;
+        let alpha = k.min(random.between(1..4) as usize);
+        // The nodes differ from the target only in its first byte, or only in its last.
+        let byte: usize = *random.pick(&[0, 19]);
+        let mut nodes = Vec::new();
+        for distance in 0..40_u8 {
+            let mut id = target;
+            id.0[byte] ^= distance;
+            nodes.push(contact(distance.into(), id));
+        }
+
+        // The initiator knows only nodes of the farther half.
+        let known = sample(&mut random, &nodes[nodes.len() / 2..], k);
+        let mut model = Model { k, alpha, candidates: BTreeMap::new(), without_progress: 0 };
+        model.add(&known, 1);
+        let mut lookup = Lookup::new(target, k, alpha, known);
+
+        check_queries(&mut lookup, &mut model);
+        while !model.awaited().is_empty() {
+            check_random_event(&mut lookup, &mut model, &nodes, &mut random);
+            check_queries(&mut lookup, &mut model);
+        }
+    }
+}
+
+/// Compares `to_ask` and `is_over` with the model.
+fn check_queries(lookup: &mut Lookup, model: &mut Model) {
+    let before = model.describe();
+    let rule = "the closest unqueried candidates are queried, up to the limit that `without_progress` sets";
+    expect_step(rule, &before, "to_ask()", &addresses(&model.query()), &addresses(&lookup.to_ask()));
+    let rule = "the queried candidates are marked as Asked, and the others keep their states";
+    let expected = describe_candidates(model.candidates.values());
+    expect_step(rule, &before, "to_ask()", &expected, &describe_candidates(lookup.candidates()));
+
+    let rule = "a lookup is complete exactly when the k closest candidates that have not failed have replied";
+    let is_over = model.awaited().is_empty();
+    expect_step(rule, &model.describe(), "is_over()", &is_over.to_string(), &lookup.is_over().to_string());
+}
+
+/// Lets one pending query be answered with some of `nodes`, become slow, or time out.
+fn check_random_event(lookup: &mut Lookup, model: &mut Model, nodes: &[Contact], random: &mut Random) {
+    let pending = model.in_states(&[Standing::Asked, Standing::Slow]);
+    let candidate = random.pick(&pending);
+    let contact = candidate.contact;
+    let has_replied = random.between(0..5) < 3;
+
+    if has_replied {
+        let mut found = sample(random, nodes, model.k);
+        found.retain(|other| *other != contact);
+        let before = model.describe();
+        let call = format!("answered({}, {})", contact.address, addresses(&found));
+        model.reply(candidate, &found);
+        lookup.answered(contact.id, found);
+
+        let rule = "a reply marks its sender as Answered, and adds every new contact one hop beyond it";
+        let expected = describe_candidates(model.candidates.values());
+        expect_step(rule, &before, &call, &expected, &describe_candidates(lookup.candidates()));
+    } else if candidate.standing == Standing::Asked {
+        model.set(contact, Standing::Slow);
+        model.without_progress += 1;
+        lookup.passed_over(contact.id);
+    } else {
+        model.set(contact, Standing::Failed);
+        lookup.failed(contact.id);
+    }
+}
+
 /// Runs a lookup of `target` from the node `from`, in which queries to the nodes in `dead` time out. Returns
 /// the result and the number of queries.
 fn run_lookup(
@@ -254,5 +415,29 @@ fn part_c_node_names_its_contacts_but_not_the_asker() {
             vec![(NodeId(10), Message::Nodes { rpc, nodes: others })],
             replies(sent),
         );
+    }
+
+    // The node knows 0 to 4 others. The requester is a new node or a client, and the target is the id of the
+    // requester, of the responder, or of a contact.
+    for count in 0..=known.len() {
+        for requester in [near(25), contact(99, Id::CLIENT)] {
+            for target in [requester.id, Id::default(), near(20).id] {
+                let (mut solo, _) = peer(&[], settings());
+                for contact in &known[..count] {
+                    introduce(&mut solo, *contact);
+                }
+
+                let sent =
+                    solo.receive(node_of(requester), Message::FindNode { rpc, me: requester.id, target });
+
+                let nodes = k_closest(&known[..count], target, settings().k);
+                expect_labeled(
+                    "every FindNode is answered with up to k contacts, even with none, whatever its sender and target",
+                    &format!("replies to {:.4} about {target:.4} (receiver, message)", requester.id),
+                    vec![(node_of(requester), Message::Nodes { rpc, nodes })],
+                    replies(sent),
+                );
+            }
+        }
     }
 }

@@ -3,12 +3,13 @@
 mod network;
 
 use kademlia::message::Timer;
-use kademlia::{Contact, Id, Message, Node};
+use kademlia::{Contact, Id, Message, Node, Settings};
 use network::{
-    HOUR, SECOND, contact, expect_labeled, expect_no_violation, id, k_closest, members, peer, rpc_id,
-    settings, settled_network, state,
+    HOUR, SECOND, contact, expect_labeled, expect_no_violation, fire_until, id, introduce, k_closest,
+    members, peer, peer_with_id, rpc_id, serve, settings, settled_network, state,
 };
 use simnet::rule::expect_that;
+use simnet::solo::Sent;
 use simnet::{DiskOutcome, Fault, NodeId, Sim, Solo};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -42,15 +43,45 @@ fn targets(messages: &[Message]) -> Vec<Id> {
     messages.iter().filter_map(target).collect()
 }
 
+/// Returns, for each distinct `FindNode` target in `sent`, its common prefix length with `me`, in ascending order.
+fn looked_up_buckets(me: Id, sent: Vec<Sent<Message>>) -> Vec<usize> {
+    let messages: Vec<Message> = sent.into_iter().map(|sent| sent.message).collect();
+    let distinct: BTreeSet<Id> = targets(&messages).into_iter().collect();
+    let mut buckets: Vec<usize> = distinct.iter().map(|target| me.shared_bits(*target)).collect();
+    buckets.sort();
+    buckets
+}
+
 #[test]
 fn part_d_joining_node_looks_for_itself() {
-    let (_, sent) = joining();
+    let (mut solo, sent) = joining();
     expect_labeled(
         "a joining node looks up its own id",
         "FindNode targets",
         vec![Id::default()],
         targets(&sent),
     );
+
+    // That query becomes slow and then times out, so the node pings its bootstrap node again.
+    let timeout = Timer::Answer(rpc_id(&sent[0]));
+    fire_until(&mut solo, &[], &timeout);
+    let pings = fire_until(&mut solo, &[], &timeout);
+    let ping = pings.first().expect("a node whose lookup has failed should join again");
+    let sent = solo.receive(ping.to, Message::Pong { rpc: rpc_id(&ping.message), me: seed().id });
+
+    let label = "common prefix of each FindNode target with the node's id";
+    let rule = "a node looks up its own id each time that it joins";
+    expect_labeled(rule, label, vec![Id::BITS], looked_up_buckets(Id::default(), sent));
+
+    // The first node of a network has no bootstrap node. Two others contact it.
+    let me = Id::of("me");
+    let (mut solo, _) = peer_with_id(me, &[], settings());
+    introduce(&mut solo, contact(1, id(&[0x0f])));
+    introduce(&mut solo, contact(2, id(&[0xf0])));
+    let sent = fire_until(&mut solo, &[], &Timer::Join);
+
+    let rule = "the first node of a network looks up its own id once others have joined";
+    expect_labeled(rule, label, vec![Id::BITS], looked_up_buckets(me, sent));
 }
 
 #[test]
@@ -100,6 +131,24 @@ fn part_d_joining_node_looks_into_each_farther_bucket() {
             vec![],
             targets(&sent),
         );
+    }
+
+    // The only neighbor is in one of the first buckets, in a middle one, or in the last.
+    let me = Id::of("me");
+    for bucket in [0, 1, 40, Id::BITS - 1] {
+        let neighbor = contact(1, me.sharing(bucket, Id::of("neighbor")));
+        let label =
+            format!("with a neighbor in bucket {bucket}, looked-up buckets (160 is the node's own id)");
+        let expected: Vec<usize> = (0..bucket).chain([Id::BITS]).collect();
+
+        let (mut solo, pings) = peer_with_id(me, &[1], settings());
+        let sent = serve(&mut solo, &[neighbor], pings);
+        expect_labeled(rule, &label, &expected, &looked_up_buckets(me, sent));
+
+        let pings = solo.crash_and_restart(DiskOutcome::Keep);
+        let sent = serve(&mut solo, &[neighbor], pings);
+        let rule = "a restarted node joins with the same lookups as a new one";
+        expect_labeled(rule, &label, &expected, &looked_up_buckets(me, sent));
     }
 }
 
@@ -153,6 +202,21 @@ fn part_d_quiet_bucket_is_refreshed_after_an_hour() {
         if !refreshed.insert(bucket) {
             break;
         }
+    }
+
+    // With k = 1, the node's only contact fills its bucket. That contact either replies or becomes stale.
+    let me = Id::of("me");
+    let bucket = 4;
+    let neighbor = contact(1, me.sharing(bucket, Id::of("neighbor")));
+    for live in [vec![neighbor], vec![]] {
+        let (mut solo, _) = peer_with_id(me, &[], Settings { k: 1, alpha: 1, ..settings() });
+        introduce(&mut solo, neighbor);
+
+        let sent = fire_until(&mut solo, &live, &Timer::Refresh(bucket));
+
+        let rule = "a bucket is refreshed even if it is full, or if all contacts are stale";
+        let label = format!("with {} live contacts, refreshed buckets", live.len());
+        expect_labeled(rule, &label, vec![bucket], looked_up_buckets(me, sent));
     }
 }
 

@@ -2,23 +2,30 @@
 
 mod network;
 
+use kademlia::bucket::Bucket;
+use kademlia::lookup::Standing;
 use kademlia::message::Timer;
 use kademlia::rules::situation;
 use kademlia::setup::Roles;
-use kademlia::values::{MOST, Values};
+use kademlia::values::{Kept, MOST, Values};
 use kademlia::{Address, Contact, Id, Message, Node, Settings, Value};
 use network::{
-    HOUR, SECOND, contact, expect_labeled, expect_no_violation, get, holders, id, introduce, k_closest,
-    members, peer, put, replies, rpc_id, settings, settled_network, sparse, state,
+    HOUR, ME, SECOND, contact, expect_contacts, expect_labeled, expect_no_violation, fire_until, generator,
+    get, holders, id, introduce, k_closest, members, node_of, peer, peer_with_id, put, random_contacts,
+    replies, rpc_id, serve, settings, settled_network, sparse, state,
 };
 use simnet::lab::TestCase;
 use simnet::rule::expect_that;
 use simnet::solo::Sent;
 use simnet::{Campaign, DiskOutcome, NodeId, Solo, Time, this_test};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::time::Duration;
 
 const NODES: u32 = 100;
+
+/// The address of a client, which is never in a routing table.
+const CLIENT: NodeId = NodeId(999);
 
 /// Delivers a `Store` from node 1, whose id is 0x10….
 fn store(solo: &mut Solo<Node>, key: Id, value: &str, lives: Duration) -> Vec<Sent<Message>> {
@@ -35,6 +42,27 @@ fn stores(sent: &[Sent<Message>]) -> Vec<(NodeId, Id, Duration)> {
     });
     let mut stores: Vec<_> = stores.collect();
     stores.sort();
+    stores
+}
+
+/// A `Store` that the node under test sends, without its RPC id.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SentStore {
+    to: NodeId,
+    me: Id,
+    key: Id,
+    value: Value,
+    lives: Duration,
+}
+
+/// Returns the distinct `Store`s in `sent`.
+fn sent_stores(sent: &[Sent<Message>]) -> BTreeSet<SentStore> {
+    let mut stores = BTreeSet::new();
+    for sent in sent {
+        if let Message::Store { me, key, value, lives, .. } = sent.message.clone() {
+            stores.insert(SentStore { to: sent.to, me, key, value, lives });
+        }
+    }
     stores
 }
 
@@ -105,6 +133,41 @@ fn part_e_value_that_was_published_last_wins() {
     expect_labeled("a store that holds MOST values refuses new keys", "values", MOST, 1 + accepted);
     let is_stored = values.store(key, Value::from("newest"), end + HOUR);
     expect_labeled("a full store still replaces a value", "store()", true, is_stored);
+    let is_stored = values.store(key, Value::from("old"), end);
+    expect_labeled("a full store still refuses an older copy", "store()", false, is_stored);
+    expect_labeled("a full store keeps all its values, and no others", "values", MOST, values.iter().count());
+
+    check_every_pair_of_values();
+}
+
+/// Stores two values under one key. The second is equal, different or empty, and expires 1 µs before the first,
+/// at the same time, or 1 µs later.
+fn check_every_pair_of_values() {
+    let key = Id::of("key");
+    let end = Time::ZERO + HOUR;
+    let contents = [Value::from("a"), Value::from("longer"), Value::from(""), Value::Int(0)];
+    for first in &contents {
+        for second in &contents {
+            for expires in [Time(end.0 - 1), end, Time(end.0 + 1)] {
+                let first = Kept { value: first.clone(), expires: end };
+                let second = Kept { value: second.clone(), expires };
+                let mut values = Values::default();
+
+                values.store(key, first.value.clone(), first.expires);
+                let is_stored = values.store(key, second.value.clone(), second.expires);
+
+                let rule = "only the expiration times decide which of two values is kept";
+                let history = format!("after {first:?} and {second:?}");
+                let kept = if expires > end { &second } else { &first };
+                expect_labeled(rule, &format!("{history}, store()"), expires > end, is_stored);
+                expect_labeled(rule, &format!("{history}, get()"), Some(kept), values.get(key, Time::ZERO));
+
+                let rule = "a value is returned up to the last microsecond of its TTL, and never afterward";
+                expect_labeled(rule, "get()", Some(kept), values.get(key, Time(kept.expires.0 - 1)));
+                expect_labeled(rule, "get()", None, values.get(key, kept.expires + HOUR));
+            }
+        }
+    }
 }
 
 #[test]
@@ -157,6 +220,44 @@ fn part_e_node_keeps_values_that_look_like_nothing() {
     let nodes = vec![(NodeId(1), Message::Nodes { rpc, nodes: others.to_vec() })];
     let sent = solo.receive(NodeId(1), Message::FindValue { rpc, me: asker, key: id(&[0x40]) });
     expect_labeled("without a value, FindValue is answered as FindNode is", "replies", nodes, replies(sent));
+
+    check_find_value_far_from_the_key();
+}
+
+/// Delivers a client's `FindValue`, and checks that its only reply is `expected`, with the RPC id 0.
+#[track_caller]
+fn expect_find_value(rule: impl Display, solo: &mut Solo<Node>, key: Id, expected: Message) {
+    let sent = solo.receive(CLIENT, Message::FindValue { rpc: Id::default(), me: Id::CLIENT, key });
+    expect_labeled(rule, "replies to FindValue", vec![(CLIENT, expected)], replies(sent));
+}
+
+/// Sends `FindValue` to a node that knows k nodes that are closer to the key than itself.
+fn check_find_value_far_from_the_key() {
+    let (mut solo, _) = peer(&[], settings());
+    let rpc = Id::default();
+    let key = id(&[0x80]);
+    let rule = "a node without the value and without contacts replies with an empty list";
+    expect_find_value(rule, &mut solo, key, Message::Nodes { rpc, nodes: vec![] });
+
+    let replicas = [contact(1, id(&[0x81])), contact(2, id(&[0x82])), contact(3, id(&[0x83]))];
+    for replica in replicas {
+        introduce(&mut solo, replica);
+    }
+    let not_found = Message::Nodes { rpc, nodes: replicas.to_vec() };
+    let sent = solo.receive(CLIENT, Message::Put { rpc, key, value: "published".into() });
+    serve(&mut solo, &replicas, sent);
+    let rule = "a publisher that is no replica does not return its value, which may have been updated";
+    expect_find_value(rule, &mut solo, key, not_found.clone());
+
+    let value = Value::from("cached");
+    let lives = Duration::from_millis(500);
+    solo.receive(CLIENT, Message::Store { rpc, me: Id::CLIENT, key, value: value.clone(), lives });
+    let rule = "a node stores and returns a cached copy, however far the key and however short the TTL";
+    expect_find_value(rule, &mut solo, key, Message::Found { rpc, value, lives });
+
+    // The value expires, but the timer that deletes it has not fired yet.
+    solo.advance(lives);
+    expect_find_value("an expired value is not returned", &mut solo, key, not_found);
 }
 
 /// Scripts a lookup of the key 0x80… that queries three contacts. The first returns up to 3 of the contacts
@@ -226,6 +327,84 @@ fn part_e_value_is_cached_at_the_nearest_node_without_it() {
             stores(&solo.receive(NodeId(holder), found)),
         );
     }
+
+    check_caching_past_a_dead_node();
+    check_limit_of_16_halvings();
+}
+
+/// Returns the RPC id of the first request to `receiver` in `sent`.
+#[track_caller]
+fn rpc_to(receiver: Contact, sent: &[Sent<Message>]) -> Id {
+    let request = sent.iter().find(|sent| sent.to == node_of(receiver));
+    rpc_id(&request.expect("the contact should have been sent a request").message)
+}
+
+/// With k = 2, the only contact returns two closer nodes. The closest is dead, and the other has the value.
+fn check_caching_past_a_dead_node() {
+    let me = id(&[0x01]);
+    let key = id(&[0x80]);
+    let dead = contact(1, id(&[0x81]));
+    let holder = contact(2, id(&[0x82]));
+    let known = contact(3, id(&[0x90]));
+    for (standing, value) in [(Standing::Slow, Value::from("popular")), (Standing::Failed, Value::from(""))] {
+        let (mut solo, _) = peer_with_id(me, &[], Settings { k: 2, alpha: 1, ..settings() });
+        introduce(&mut solo, known);
+        let sent = solo.receive(CLIENT, Message::Get { rpc: Id::of("get"), key });
+        let nodes = Message::Nodes { rpc: rpc_to(known, &sent), nodes: vec![dead, holder] };
+        let sent = solo.receive(node_of(known), nodes);
+
+        // The timer of the query to the dead node fires when that becomes slow, and again when it fails.
+        let timeout = Timer::Answer(rpc_to(dead, &sent));
+        let sent = fire_until(&mut solo, &[], &timeout);
+        if standing == Standing::Failed {
+            fire_until(&mut solo, &[], &timeout);
+        }
+        let found = Message::Found { rpc: rpc_to(holder, &sent), value: value.clone(), lives: HOUR };
+        let sent = solo.receive(node_of(holder), found);
+
+        let rule =
+            format!("any value is cached, and a {standing:?} candidate gets no copy but counts as closer");
+        let copy = SentStore { to: node_of(known), me, key, value, lives: HOUR / 2 };
+        expect_labeled(rule, "Stores sent", BTreeSet::from([copy]), sent_stores(&sent));
+
+        // The copy is never acknowledged.
+        fire_until(&mut solo, &[], &Timer::Answer(rpc_to(known, &sent)));
+        let entries = state(&solo).table().buckets().iter().flat_map(Bucket::entries);
+        let stale: Vec<Contact> = entries.filter(|entry| entry.silent).map(|entry| entry.contact).collect();
+        let rule = "the copy is sent through `request`, with the id of its receiver";
+        expect_contacts(rule, "stale contacts after its timeout", &[known], &stale);
+    }
+}
+
+/// With k = 20, each of 19 contacts returns 20 closer nodes, and the last one returns the value.
+fn check_limit_of_16_halvings() {
+    const K: u8 = 20;
+    let key = id(&[0x80]);
+    let contacts: Vec<Contact> = (1..=K).map(|number| contact(number.into(), id(&[0x90, number]))).collect();
+    let (mut solo, _) = peer(&[], Settings { k: K.into(), alpha: K.into(), ..settings() });
+    for contact in &contacts {
+        introduce(&mut solo, *contact);
+    }
+
+    let queries = solo.receive(CLIENT, Message::Get { rpc: Id::of("get"), key });
+    let (holder, others) = contacts.split_last().expect("there are 20 contacts");
+    // The closer nodes get addresses that neither the contacts nor the node under test have.
+    let mut address = 2_000;
+    for (group, other) in others.iter().enumerate() {
+        let mut nodes = Vec::new();
+        for member in 0..K {
+            address += 1;
+            nodes.push(contact(address, id(&[0x81, group as u8, member])));
+        }
+        solo.receive(node_of(*other), Message::Nodes { rpc: rpc_to(*other, &queries), nodes });
+    }
+    let lives = SECOND * 2_u32.pow(16);
+    let found = Message::Found { rpc: rpc_to(*holder, &queries), value: Value::Int(1), lives };
+    let sent = solo.receive(node_of(*holder), found);
+
+    let rule = "with 19k closer candidates, the TTL of a cached copy is halved only 16 times";
+    let expected = vec![(node_of(contacts[0]), key, SECOND)];
+    expect_labeled(rule, "Stores sent (receiver, key, TTL)", expected, stores(&sent));
 }
 
 #[test]
@@ -320,6 +499,122 @@ fn part_e_value_is_stored_at_the_k_nearest_nodes_and_found_from_all() {
     }
 }
 
+/// How a value reaches a replica.
+#[derive(Clone, Copy, Debug)]
+enum Origin {
+    /// The replica itself publishes it.
+    Put,
+    /// Another node publishes it.
+    Store,
+}
+
+/// A node that is one of the k closest to `key`, and its contacts, which answer all its requests.
+struct Replica {
+    solo: Solo<Node>,
+    key: Id,
+    contacts: Vec<Contact>,
+}
+
+impl Replica {
+    /// The TTL of a newly published value. It is not the default, so that a constant cannot replace the setting.
+    const LIFETIME: Duration = Duration::from_secs(10 * 3600);
+
+    fn new(contacts: &[Contact]) -> Self {
+        let settings = Settings { lifetime: Replica::LIFETIME, ..settings() };
+        let (mut solo, _) = peer_with_id(id(&[0x88]), &[], settings);
+        for contact in contacts {
+            introduce(&mut solo, *contact);
+        }
+        Replica { solo, key: id(&[0x80]), contacts: contacts.to_vec() }
+    }
+
+    /// Delivers a newly published value.
+    fn write(&mut self, origin: Origin, value: &Value) {
+        let rpc = Id::of("write");
+        let key = self.key;
+        let value = value.clone();
+        match origin {
+            Origin::Put => {
+                let expected = self.stores_to_all(&value, Replica::LIFETIME);
+                let sent = self.solo.receive(CLIENT, Message::Put { rpc, key, value });
+                let sent = serve(&mut self.solo, &self.contacts, sent);
+                let rule = "every Put sends its value to each node that was found";
+                expect_labeled(rule, "Stores sent", expected, sent_stores(&sent));
+            }
+            Origin::Store => {
+                let sender = self.contacts.first().copied().unwrap_or(contact(CLIENT.0, Id::CLIENT));
+                let store = Message::Store { rpc, me: sender.id, key, value, lives: Replica::LIFETIME };
+                let sent = self.solo.receive(node_of(sender), store);
+                let expected = vec![(node_of(sender), Message::Stored { rpc })];
+                expect_labeled("every Store is acknowledged", "replies", expected, replies(sent));
+            }
+        }
+    }
+
+    /// Returns one `Store` of `value` for each contact.
+    fn stores_to_all(&self, value: &Value, lives: Duration) -> BTreeSet<SentStore> {
+        let me = state(&self.solo).id();
+        let mut stores = BTreeSet::new();
+        for contact in &self.contacts {
+            stores.insert(SentStore {
+                to: node_of(*contact),
+                me,
+                key: self.key,
+                value: value.clone(),
+                lives,
+            });
+        }
+        stores
+    }
+
+    /// Checks that the replica returns `value` with the TTL `lives`, and republishes it twice.
+    fn expect_holds(&mut self, history: &str, value: &Value, mut lives: Duration) {
+        let found = Message::Found { rpc: Id::default(), value: value.clone(), lives };
+        let rule = format!("a replica returns the latest value and its TTL ({history})");
+        expect_find_value(rule, &mut self.solo, self.key, found);
+
+        for round in 1..=2 {
+            let delay = republish_delay(&self.solo, self.key);
+            let rule = format!("a replica always has a republish timer ({history}; round {round})");
+            expect_that(rule, "Timer::Replicate is running", delay.is_some(), format_args!("no such timer"));
+            lives = lives.saturating_sub(delay.unwrap_or_default());
+
+            let sent = fire_until(&mut self.solo, &self.contacts, &Timer::Replicate(self.key));
+
+            let rule = format!("a replica republishes the latest value with its remaining TTL ({history})");
+            expect_labeled(rule, "Stores sent", self.stores_to_all(value, lives), sent_stores(&sent));
+            let found = Message::Found { rpc: Id::default(), value: value.clone(), lives };
+            let rule = format!("republishing changes neither the replica's own copy nor its TTL ({history})");
+            expect_find_value(rule, &mut self.solo, self.key, found);
+        }
+    }
+}
+
+#[test]
+fn part_e_update_replaces_the_old_value() {
+    // A key is written twice. The replica is alone, or knows one closer node, or knows k of which two are closer.
+    let contacts = [contact(1, id(&[0x81])), contact(2, id(&[0x82])), contact(3, id(&[0x40]))];
+    let pause = Duration::from_millis(1_500);
+    for count in [0, 1, 3] {
+        for first in [Origin::Put, Origin::Store] {
+            for second in [Origin::Put, Origin::Store] {
+                for (old, new) in [("old", "new"), ("old", ""), ("", "new"), ("same", "same")] {
+                    let mut replica = Replica::new(&contacts[..count]);
+
+                    replica.write(first, &Value::from(old));
+                    replica.solo.advance(pause);
+                    replica.write(second, &Value::from(new));
+                    replica.solo.advance(pause);
+
+                    let history =
+                        format!("{count} contacts, {first:?} of {old:?}, then {second:?} of {new:?}");
+                    replica.expect_holds(&history, &Value::from(new), Replica::LIFETIME - pause);
+                }
+            }
+        }
+    }
+}
+
 #[test]
 fn part_e_one_holder_replicates_for_all() {
     let (mut sim, client) = settled_network(NODES, 4, sparse());
@@ -348,6 +643,22 @@ fn part_e_one_holder_replicates_for_all() {
         delays.insert(delay);
     }
     expect_that("the republish delay is random", "at least 10 different delays", delays.len() >= 10, delays);
+
+    // With `refresh` at 8 s, the delays range from 8 to 10 s.
+    let (mut solo, _) = peer(&[], Settings { refresh: 8 * SECOND, ..settings() });
+    let mut delays = BTreeSet::new();
+    for _ in 0..50 {
+        solo.advance(SECOND);
+        store(&mut solo, key, "value", HOUR);
+        let delay = republish_delay(&solo, key);
+        let is_in_range = delay.is_some_and(|delay| (8 * SECOND..=10 * SECOND).contains(&delay));
+        expect_that("the republish delay follows `settings.refresh`", "8 to 10 s", is_in_range, delay);
+        delays.extend(delay);
+    }
+    let middle = 9 * SECOND;
+    let is_spread = delays.first() < Some(&middle) && delays.last() >= Some(&middle);
+    let rule = "the republish delays cover their whole range";
+    expect_that(rule, "delays in both halves of 8 to 10 s", is_spread, delays);
 }
 
 #[test]
@@ -393,6 +704,25 @@ fn part_e_value_survives_its_holders() {
         let rule = "a replica republishes a value with its remaining TTL, unless it has expired";
         expect_labeled(rule, "Stores sent (receiver, key, TTL)", expected, stores(&sent));
     }
+
+    // After the value was stored, k nodes have joined that are closer to the key.
+    let key = id(&[0x80]);
+    let (mut solo, _) = peer(&[], settings());
+    let store =
+        Message::Store { rpc: Id::of("store"), me: Id::CLIENT, key, value: "value".into(), lives: 2 * HOUR };
+    solo.receive(CLIENT, store);
+    let closer = [contact(1, id(&[0x81])), contact(2, id(&[0x82])), contact(3, id(&[0x83]))];
+    for contact in closer {
+        let sent = solo.receive(node_of(contact), Message::Ping { rpc: Id::of("hello"), me: contact.id });
+        serve(&mut solo, &closer, sent);
+    }
+    let delay = republish_delay(&solo, key).expect("a Store should start the republish timer");
+
+    let sent = fire_until(&mut solo, &closer, &Timer::Replicate(key));
+
+    let expected = closer.map(|contact| (node_of(contact), key, 2 * HOUR - delay)).to_vec();
+    let rule = "a node republishes a value even if it is no longer one of the k closest";
+    expect_labeled(rule, "Stores sent (receiver, key, TTL)", expected, stores(&sent));
 }
 
 #[test]
@@ -490,6 +820,62 @@ fn part_e_new_neighbour_of_a_key_gets_its_value() {
         expected,
         stores(&sent),
     );
+
+    for seed in 0..30 {
+        check_random_transfers(seed);
+    }
+}
+
+/// A node that is alone holds 12 values, of which some are its own, some empty and some expired. Then 10 nodes
+/// contact it in random order.
+fn check_random_transfers(seed: u64) {
+    let mut random = generator(seed);
+    let me = Id::of(format!("me {seed}"));
+    let k = random.between(2..5) as usize;
+    let (mut solo, _) = peer_with_id(me, &[], Settings { k, ..settings() });
+    for number in 0..12 {
+        let rpc = Id::of("write");
+        let key = Id::of(format!("key {number}"));
+        let value = Value::from(*random.pick(&["value", ""]));
+        let lives = *random.pick(&[SECOND, 3 * SECOND, 20 * HOUR]);
+        let is_own = random.between(0..3) == 0;
+        if is_own {
+            solo.receive(CLIENT, Message::Put { rpc, key, value });
+        } else {
+            solo.receive(CLIENT, Message::Store { rpc, me: Id::CLIENT, key, value, lives });
+        }
+    }
+    // The values with a TTL of 1 s expire, but are not deleted yet.
+    solo.advance(2 * SECOND);
+    let now = Time::ZERO + 2 * SECOND;
+
+    let mut newcomers = random_contacts(10);
+    random.shuffle(&mut newcomers);
+    for newcomer in newcomers {
+        let sent = solo.receive(node_of(newcomer), Message::Ping { rpc: Id::of("hello"), me: newcomer.id });
+        let sent = serve(&mut solo, &[newcomer], sent);
+
+        // A new contact whose bucket is full is not in `contacts`, and therefore receives nothing.
+        let contacts: Vec<Contact> = state(&solo).table().contacts().copied().collect();
+        let mut without_newcomer: Vec<Contact> =
+            contacts.iter().filter(|other| **other != newcomer).copied().collect();
+        without_newcomer.push(contact(ME.0, me));
+        let mut expected = Vec::new();
+        for (&key, kept) in state(&solo).values().iter() {
+            let is_sender = k_closest(&without_newcomer, key, 1)[0].id == me;
+            let is_replica = k_closest(&contacts, key, k).contains(&newcomer);
+            if now < kept.expires && is_sender && is_replica {
+                expected.push((node_of(newcomer), key, kept.expires - now));
+            }
+        }
+
+        let ids: Vec<Id> = contacts.iter().map(|contact| contact.id).collect();
+        let rule = format!(
+            "a new contact receives exactly the unexpired values that meet both conditions (node {me:?}, k = {k}, new contact {:?}, contacts {ids:?})",
+            newcomer.id
+        );
+        expect_labeled(rule, "Stores sent (receiver, key, TTL)", expected, stores(&sent));
+    }
 }
 
 #[test]

@@ -5,11 +5,16 @@ use kademlia::{Address, Contact, Id, Message, Value};
 use rmpv::Value as Pack;
 use simnet::NodeId;
 use simnet::rule::{expect, expect_that};
+use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 /// Datagrams captured between two nodes of the Python package 2.2.3. Each line has a name, a tab, and the
 /// datagram in hexadecimal.
 const RECORDED: &str = include_str!("golden/datagrams.txt");
+
+/// The first bytes of two MessagePack values.
+const NIL: u8 = 0xc0;
+const ARRAY_OF_3: u8 = 0x93;
 
 fn recorded() -> impl Iterator<Item = (&'static str, Vec<u8>)> {
     let lines = RECORDED.lines().filter(|line| !line.starts_with('#'));
@@ -153,6 +158,54 @@ fn part_f_requests_and_answers_are_what_they_were() {
     }
 }
 
+#[track_caller]
+fn expect_read_back(written: &Message, expected: &Message) {
+    let got = write(written).map(|datagram| read(&datagram));
+    let rule = "reading a written message restores everything except its TTL";
+    expect(rule, Some(Ok(Datagram::Message(expected.clone()))), got);
+}
+
+#[test]
+fn part_f_written_messages_are_read_back() {
+    // The recording has no special ids, no empty values, and no reply with more than one contact.
+    let rpc = repeated_id(5);
+    let ids = [Id::default(), Id::CLIENT, Id::of("key")];
+    for me in ids {
+        for message in [Message::Ping { rpc, me }, Message::Pong { rpc, me }] {
+            expect_read_back(&message, &message);
+        }
+        for key in ids {
+            for message in [Message::FindNode { rpc, me, target: key }, Message::FindValue { rpc, me, key }] {
+                expect_read_back(&message, &message);
+            }
+        }
+    }
+
+    let [key, me, _] = ids;
+    let day = Duration::from_secs(86_400);
+    let empty = [Value::Int(0), Value::Float(0), Value::from(""), Value::Bytes(vec![])];
+    let as_long_as_an_id = Value::Bytes(vec![7; 20]);
+    let long = Value::Bytes(vec![7; 2_000]);
+    for value in empty.into_iter().chain([as_long_as_an_id, long]) {
+        for lives in [Duration::ZERO, Duration::from_secs(1), day] {
+            let store = Message::Store { rpc, me, key, value: value.clone(), lives };
+            expect_read_back(&store, &Message::Store { rpc, me, key, value: value.clone(), lives: day });
+            let found = Message::Found { rpc, value: value.clone(), lives };
+            expect_read_back(&found, &Message::Found { rpc, value: value.clone(), lives: day });
+        }
+    }
+
+    // A reply has up to k = 20 contacts, in no order of ids. Several are on each host, with IPv4 or IPv6.
+    let hosts = [IpAddr::from([10, 0, 0, 1]), IpAddr::from(Ipv6Addr::LOCALHOST)];
+    let mut nodes = Vec::new();
+    for port in 1..=20_u16 {
+        let address = Address::Udp(hosts[usize::from(port) % hosts.len()], port);
+        nodes.push(Contact { id: Id::of(format!("node {port}")), address });
+        let message = Message::Nodes { rpc, nodes: nodes.clone() };
+        expect_read_back(&message, &message);
+    }
+}
+
 #[test]
 fn part_f_own_address_is_told_to_who_asks() {
     let datagram = |name: &str| {
@@ -249,6 +302,7 @@ fn part_f_malformed_datagrams_are_refused() {
 
     let id = Pack::Binary(vec![7; 20]);
     let short = Pack::Binary(vec![7; 19]);
+    let long = Pack::Binary(vec![7; 21]);
     let request = |name: &str, arguments: Vec<Pack>| {
         self::datagram(0, &Pack::Array(vec![name.into(), arguments.into()]))
     };
@@ -256,6 +310,19 @@ fn part_f_malformed_datagrams_are_refused() {
         expect_malformed(format!("`{name}` without arguments is rejected"), &request(name, vec![]));
         let unknown = request("delete", vec![id.clone(); count]);
         expect_malformed(format!("an unknown request with {count} arguments is rejected"), &unknown);
+        for similar in [name.to_uppercase(), format!("{name}s"), name[..name.len() - 1].to_string()] {
+            let unknown = request(&similar, vec![id.clone(); count]);
+            expect_malformed(format!("the unknown request `{similar}` is rejected"), &unknown);
+        }
+        // The third argument of `store` is a value. All other arguments are ids.
+        for position in 0..count.min(2) {
+            for invalid in [Pack::Binary(vec![]), short.clone(), long.clone(), "a".repeat(20).into()] {
+                let rule = format!("`{name}` is rejected if argument {position} is {invalid}");
+                let mut arguments = vec![id.clone(); count];
+                arguments[position] = invalid;
+                expect_malformed(rule, &request(name, arguments));
+            }
+        }
         for invalid in 0..count {
             let mut arguments = vec![id.clone(); count];
             arguments[invalid] = Pack::Nil;
@@ -268,12 +335,16 @@ fn part_f_malformed_datagrams_are_refused() {
     let map = |name: &str, value| Pack::Map(vec![(name.into(), value)]);
     for result in [
         short,
+        long,
+        Pack::Binary(vec![]),
+        "a".repeat(20).into(),
         Pack::Nil,
         1.into(),
         "text".into(),
         Pack::Map(vec![]),
         map("other", 1.into()),
         map("value", Pack::Nil),
+        map("value", Pack::Array(vec![])),
     ] {
         let got = read(&self::datagram(1, &result));
         let is_rejected = matches!(got, Err(WireError::Answer(_)));
@@ -304,4 +375,24 @@ fn part_f_bad_contact_does_not_spoil_the_good_ones() {
     let contact = Contact { id: repeated_id(7), address: Address::Udp([10, 0, 0, 1].into(), 8468) };
     let expected = Ok(Datagram::Message(Message::Nodes { rpc: repeated_id(5), nodes: vec![contact] }));
     expect("invalid contacts are skipped, and the valid one is kept", expected, read(&datagram));
+
+    // Each of 3 contacts is valid, has the port 0, or is no array at all.
+    let rpc = repeated_id(5);
+    for invalid in [node(20, "10.0.0.1", 0), vec![NIL]] {
+        for validity in 0..8_u8 {
+            let mut datagram = [vec![1], rpc.0.to_vec(), vec![ARRAY_OF_3]].concat();
+            let mut nodes = Vec::new();
+            for (bit, port) in [(0b001, 30), (0b010, 10), (0b100, 20)] {
+                if validity & bit == 0 {
+                    datagram.extend(&invalid);
+                } else {
+                    datagram.extend(node(20, "10.0.0.1", port));
+                    nodes.push(Contact { address: Address::Udp([10, 0, 0, 1].into(), port), ..contact });
+                }
+            }
+
+            let rule = "invalid contacts are skipped in any position, even if no valid one remains";
+            expect(rule, Ok(Datagram::Message(Message::Nodes { rpc, nodes })), read(&datagram));
+        }
+    }
 }

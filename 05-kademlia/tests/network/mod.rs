@@ -1,11 +1,13 @@
 //! Shared test helpers: ids, contacts, assertions, a single scripted node, and a simulated network.
 #![allow(dead_code, reason = "each test file uses only some of the helpers")]
 
+use kademlia::message::Timer;
 use kademlia::rules::Rules;
 use kademlia::{Address, Contact, Id, Message, Node, Peer, Settings, Value};
+use simnet::random::Purpose;
 use simnet::rule::expect_that;
 use simnet::solo::Sent;
-use simnet::{Cluster, NodeId, Sim, Solo};
+use simnet::{Cluster, NodeId, Random, Sim, Solo};
 use std::fmt::{Debug, Display};
 use std::time::Duration;
 
@@ -30,6 +32,17 @@ pub fn expect_contacts(rule: impl Display, label: &str, expected: &[Contact], go
     if got != expected {
         expect_that(rule, &describe(expected), false, format_args!("{}", describe(got)));
     }
+}
+
+/// Checks one step of a randomized test. A failure prints the `call`, and the state `before` it.
+#[track_caller]
+pub fn expect_step(rule: &str, before: &str, call: &str, expected: &str, got: &str) {
+    expect_that(rule, expected, got == expected, format_args!("{got}, from {call} with {before}"));
+}
+
+/// Returns the generator of a randomized test's inputs.
+pub fn generator(seed: u64) -> Random {
+    Random::new(seed, Purpose::Workload)
 }
 
 /// Fails with the monitor's report if the run has violated an invariant.
@@ -78,13 +91,19 @@ pub fn sparse() -> Settings {
     Settings { k: 8, patience: Duration::from_millis(100), ..Settings::default() }
 }
 
-/// The address of the node under test, whose Kademlia id is 0.
+/// The address of the node under test.
 pub const ME: NodeId = NodeId(1_000);
 
-/// Starts a single node with the bootstrap nodes `seeds`. Also returns the messages that it sends on startup.
+/// Starts a single node with the id 0 and the bootstrap nodes `seeds`. Also returns the messages that it sends
+/// on startup.
 pub fn peer(seeds: &[u32], settings: Settings) -> (Solo<Node>, Vec<Sent<Message>>) {
+    peer_with_id(Id::default(), seeds, settings)
+}
+
+/// Does the same as [`peer`], for a node with the id `me`.
+pub fn peer_with_id(me: Id, seeds: &[u32], settings: Settings) -> (Solo<Node>, Vec<Sent<Message>>) {
     let seeds: Vec<Address> = seeds.iter().map(|seed| Address::Node(NodeId(*seed))).collect();
-    Solo::start(ME, move || Node::Peer(Peer::new(Id::default(), seeds.clone(), settings)))
+    Solo::start(ME, move || Node::Peer(Peer::new(me, seeds.clone(), settings)))
 }
 
 /// Returns the RPC id of a request.
@@ -118,8 +137,50 @@ pub fn state(solo: &Solo<Node>) -> &Peer {
 
 /// Delivers a `Ping` from `contact`, so that the node updates its routing table with it.
 pub fn introduce(solo: &mut Solo<Node>, contact: Contact) {
+    solo.receive(node_of(contact), Message::Ping { rpc: Id::of("introduction"), me: contact.id });
+}
+
+/// Returns the node at the address of `contact`.
+pub fn node_of(contact: Contact) -> NodeId {
     let Address::Node(node) = contact.address else { panic!("the contact should be in the cluster") };
-    solo.receive(node, Message::Ping { rpc: Id::of("introduction"), me: contact.id });
+    node
+}
+
+/// Answers each `Ping`, `FindNode` and `Store` in `sent`, and those that follow, on behalf of the contacts
+/// `live`, which know no other nodes. Returns all messages that the node under test has sent.
+pub fn serve(solo: &mut Solo<Node>, live: &[Contact], mut sent: Vec<Sent<Message>>) -> Vec<Sent<Message>> {
+    for index in 0..1_000 {
+        let Some(request) = sent.get(index) else { return sent };
+        let receiver = request.to;
+        let Some(contact) = live.iter().find(|contact| node_of(**contact) == receiver) else { continue };
+        let reply = match request.message {
+            Message::Ping { rpc, .. } => Message::Pong { rpc, me: contact.id },
+            Message::FindNode { rpc, .. } => Message::Nodes { rpc, nodes: vec![] },
+            Message::Store { rpc, .. } => Message::Stored { rpc },
+            _ => continue,
+        };
+        let reaction = solo.receive(receiver, reply);
+        sent.extend(reaction);
+    }
+    panic!(
+        "rule broken: requests do not trigger each other forever\n  expected: fewer than 1000 messages\n  got: {} messages",
+        sent.len()
+    )
+}
+
+/// Fires timers up to and including `timer`, while the contacts `live` answer as in [`serve`]. Returns the
+/// messages that `timer` has caused.
+pub fn fire_until(solo: &mut Solo<Node>, live: &[Contact], timer: &Timer) -> Vec<Sent<Message>> {
+    for _ in 0..1_000 {
+        let Some((fired, sent)) = solo.fire_next_timer() else { break };
+        let sent = serve(solo, live, sent);
+        if fired == *timer {
+            return sent;
+        }
+    }
+    panic!(
+        "rule broken: the timer {timer:?} is running\n  expected: it fires\n  got: it is never set, or always postponed"
+    )
 }
 
 /// Simulates a network in which one node joins every 20 ms through the first, and lets it settle for 5 s.

@@ -53,7 +53,19 @@ fn operations_add_up_under_faults() {
 
 #[test]
 fn measured_outage_has_its_known_length() {
-    // The client sends a request every 20 ms.
-    let roles = "limit = '1m'\nroles = { nodes = 4, values = 3, lookups = 497, within = '10s' }";
-    assert_outage(env!("CARGO_BIN_EXE_kademlia"), roles, "client", 3_002..8_002, 20);
+    // The client sends a request every 20 ms for 10 s, and is cut off for 5 s of them.
+    let workload_ms = 10_000;
+    let interval_ms = 20;
+    let values = 3;
+    let lookups = workload_ms / interval_ms - values;
+    let roles = format!(
+        "limit = '1m'\nroles = {{ nodes = 4, values = {values}, lookups = {lookups}, within = '{workload_ms}ms' }}"
+    );
+
+    // Messages are sent and delivered at multiples of 5 ms. The offset keeps the outage's edges between those.
+    let offset_ms = 2;
+    let start_ms = 3_000 + offset_ms;
+    let outage_ms = start_ms..start_ms + 5_000;
+
+    assert_outage(env!("CARGO_BIN_EXE_kademlia"), &roles, "client", outage_ms, interval_ms);
 }

@@ -199,7 +199,7 @@ impl Proposer {
     /// The phase changes only if `ballot` is in progress, in phase 1 or 2. In that case the proposer
     /// abandons the ballot without sending anything, counts the rejection, and backs off: [`Timer::BackOff`]
     /// is set to the result of `backoff`, and the ballot is no longer retransmitted. The proposer's next
-    /// ballot must be higher than `promised`.
+    /// ballot must be higher than `promised`. It keeps its value and its waiting clients for that ballot.
     pub fn nack(&mut self, ballot: Ballot, promised: Ballot, ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: handle a Nack
         if self.current_ballot() != Some(ballot) {

@@ -205,6 +205,57 @@ fn part_a_reports_the_highest_proposal_it_has_accepted() {
     let sent = acceptor.receive(P1, prepare(5, P1));
     let rule = "(9) a Promise reports the latest ballot in which the value was accepted";
     expect(rule, sent, &[(P1, promise(5, P1, Some(blue)))]);
+
+    check_all_sequences_of_3_messages();
+}
+
+/// Tries every sequence of 3 messages from the Prepares and Accepts of 4 ballots. A final, higher Prepare makes
+/// the acceptor report its state.
+fn check_all_sequences_of_3_messages() {
+    let mut messages = Vec::new();
+    for (round, proposer, value) in [(1, P1, "red"), (1, P2, "blue"), (2, P1, ""), (2, P2, "red")] {
+        messages.push(prepare(round, proposer));
+        messages.push(Message::Accept(proposal(round, proposer, value)));
+    }
+
+    let last = prepare(3, P1);
+    for first in &messages {
+        for second in &messages {
+            for third in &messages {
+                check_sequence(&[first, second, third, &last]);
+            }
+        }
+    }
+}
+
+/// Delivers `messages` to a new acceptor, and checks each reply.
+fn check_sequence(messages: &[&Message]) {
+    let mut acceptor = acceptor();
+    let mut highest_ballot = None;
+    let mut last_vote = None;
+    for (index, &message) in messages.iter().enumerate() {
+        let (ballot, proposal) = match message {
+            Message::Prepare { ballot } => (*ballot, None),
+            Message::Accept(proposal) => (proposal.ballot, Some(proposal.clone())),
+            other => unreachable!("an acceptor never receives {other:?}"),
+        };
+        let promised = ballot.max(highest_ballot.unwrap_or(ballot));
+        highest_ballot = Some(promised);
+
+        let expected = if ballot < promised {
+            vec![(ballot.proposer, Message::Nack { ballot, promised })]
+        } else if let Some(proposal) = proposal {
+            last_vote = Some(proposal.clone());
+            accepted(proposal).to_vec()
+        } else {
+            vec![(ballot.proposer, Message::Promise { ballot, accepted: last_vote.clone() })]
+        };
+        let rule = format!(
+            "(4) and (9) a reply follows from the highest ballot and the last vote, here to the last of {:?}",
+            &messages[..=index]
+        );
+        expect(&rule, acceptor.receive(ballot.proposer, message.clone()), &expected);
+    }
 }
 
 #[test]

@@ -180,6 +180,17 @@ fn part_b_proposes_its_own_value_when_nothing_was_accepted() {
         "rule broken: (6) a ballot has at most one value, so a Promise is ignored in phase 2\n  expected: only red in ballot {ballot}\n  got: {}",
         describe(&late)
     );
+
+    // The client requests the empty value.
+    let mut solo = proposer(1);
+    let (ballot, _) = prepares(&solo.receive(CLIENT, request("")));
+    let sent = promise(&mut solo, A[0], ballot, None);
+    expect_accepts(
+        "phase 2a: the empty value is proposed like any other",
+        &sent,
+        &proposal(ballot, ""),
+        &A[..1],
+    );
 }
 
 #[test]
@@ -187,8 +198,9 @@ fn part_b_proposes_the_value_of_the_highest_proposal_reported() {
     // Each pair has a lower and a higher ballot. Both are below the proposer's own, whose round is at least 1.
     let old = |round, proposer| Ballot { round, proposer: NodeId(proposer) };
     for (lower, higher) in [(old(0, 8), old(1, 0)), (old(1, 0), old(1, 6))] {
-        // Neither the most frequent report nor the order of the values or of the promises may decide.
-        for (wrong, right) in [("green", "blue"), ("blue", "green")] {
+        // Neither the most frequent report nor the order of the values or of the promises may decide. The
+        // empty value and the proposer's own, red, count like any other.
+        for (wrong, right) in [("green", "blue"), ("blue", "green"), ("green", ""), ("green", "red")] {
             let low = Some(proposal(lower, wrong));
             let high = Some(proposal(higher, right));
             for reports in [[&low, &high, &None], [&low, &high, &low]] {
@@ -250,6 +262,12 @@ fn part_b_counts_acceptors_not_messages() {
         "rule broken: (3) an Accepted counts for its own ballot only\n  expected: no Chosen after 2 of 5 acceptors have accepted ballot {ballot}\n  got: {}",
         describe(&sent)
     );
+
+    // A duplicate of a promise arrives in phase 2, and then the third vote.
+    promise(&mut solo, A[2], ballot, None);
+    let sent = solo.receive(A[4], Message::Accepted(proposal(ballot, "red")));
+    let rule = "a value is chosen once 3 of 5 acceptors have accepted, whether or not their promises arrived";
+    expect_chosen(rule, &sent, "red", &[CLIENT]);
 }
 
 #[test]

@@ -43,6 +43,16 @@ fn part_c_learns_from_a_majority() {
     expect_learned("a value is learned when 2 of 3 acceptors have accepted its ballot", &mut solo, &["red"]);
     solo.receive(A[1], accepted(1, "red"));
     expect_learned("a learner outputs the value only once", &mut solo, &[]);
+
+    let mut solo = learner(1);
+    solo.receive(A[0], accepted(1, ""));
+    expect_learned(
+        "the only acceptor is a majority, and the empty value is learned like any other",
+        &mut solo,
+        &[""],
+    );
+    solo.receive(P1, Message::Chosen { value: Value::from("") });
+    expect_learned("a learner outputs the value only once", &mut solo, &[]);
 }
 
 #[test]
@@ -197,6 +207,37 @@ fn part_c_begins_a_higher_ballot_after_a_lost_duel() {
     assert!(
         next > promised && next.proposer == P1,
         "rule broken: the next ballot has the proposer's own ID and is above the promised one\n  expected: a ballot above {promised}, with ID {P1}\n  got: ballot {next}"
+    );
+
+    // That ballot is rejected too, this time in phase 2.
+    for acceptor in [A[0], A[1]] {
+        solo.receive(acceptor, Message::Promise { ballot: next, accepted: None });
+    }
+    let promised = Ballot { round: next.round + 1_000, ..promised };
+    solo.receive(A[2], Message::Nack { ballot: next, promised });
+    let last = next_ballot(&mut solo);
+    assert!(
+        last > promised,
+        "rule broken: every Nack, in either phase, raises the next ballot above the promised one\n  expected: a ballot above {promised}\n  got: ballot {last}"
+    );
+
+    // The Accepts of the rejected ballot were lost, and the third ballot succeeds.
+    solo.receive(A[0], Message::Promise { ballot: last, accepted: None });
+    let sent = solo.receive(A[1], Message::Promise { ballot: last, accepted: None });
+    let red = Proposal { ballot: last, value: Value::from("red") };
+    let accept = Message::Accept(red.clone());
+    assert!(
+        sent.iter().any(|sent| sent.message == accept),
+        "rule broken: a rejected proposer keeps its client's value\n  expected: {accept:?}\n  got: {}",
+        describe(&sent)
+    );
+    solo.receive(A[0], Message::Accepted(red.clone()));
+    let sent = solo.receive(A[1], Message::Accepted(red.clone()));
+    let chosen = Message::Chosen { value: red.value };
+    assert!(
+        sent.iter().any(|sent| sent.to == CLIENT && sent.message == chosen),
+        "rule broken: a rejected proposer keeps its waiting clients\n  expected: {chosen:?} → {CLIENT}\n  got: {}",
+        describe(&sent)
     );
 }
 

@@ -107,6 +107,24 @@ fn part_d_remembers_what_it_has_accepted_over_a_crash() {
         describe_acceptor(promised, accepted)
     );
 
+    // The vote is overwritten three times: in the promised ballot, with the empty value, and with the same value.
+    for (round, value) in [(2, "blue"), (3, ""), (4, "")] {
+        let vote = Proposal { ballot: ballot(round, P2), value: Value::from(value) };
+        let sent = acceptor.receive(P2, Message::Accept(vote.clone()));
+        expect_durable("(9) a vote is durable before it is sent", &sent);
+        acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
+
+        let View::Acceptor { promised, accepted } = acceptor.process().view() else {
+            panic!("the node is an acceptor")
+        };
+        assert!(
+            promised == Some(vote.ballot) && accepted.as_ref() == Some(&vote),
+            "rule broken: (9) the latest vote survives a crash, whatever its value\n  expected: promised {}, accepted {vote}\n  got: {}",
+            vote.ballot,
+            describe_acceptor(promised, accepted)
+        );
+    }
+
     // An acceptor receives an Accept without its Prepare, and crashes between its two writes.
     let test_case = TestCase::fault_free(Roles::new(1, 3, 1, &["red"], Timeouts::default()));
     let a1 = test_case.setup.acceptors()[0];

@@ -118,16 +118,30 @@ fn check_polling() {
     solo.receive(PROPOSERS[0], Message::Chosen { value: Value::from("red") });
     expect_no_ask("a learner stops asking once it has learned the value", poll(&mut solo));
     expect_no_ask("a learner without proposers does nothing", poll(&mut learner(&[])));
+
+    // The learner has 1 of the 2 votes that it needs, and the others are lost.
+    let (mut solo, _) =
+        Solo::start(LEARNER, || Node::Learner(Learner::new(PROPOSERS.to_vec(), 3, Timeouts::default())));
+    let ballot = Ballot { round: 1, proposer: PROPOSERS[0] };
+    solo.receive(ACCEPTOR, Message::Accepted(Proposal { ballot, value: Value::from("red") }));
+    let sent = poll(&mut solo);
+    assert!(
+        sent.iter().any(|sent| sent.message == Message::Ask),
+        "rule broken: a learner asks until it has learned the value, even if it has some votes\n  expected: an Ask\n  got: {}",
+        describe(&sent)
+    );
 }
 
 /// Checks how a proposer answers an `Ask` in each phase.
 fn check_answers() {
     let mut solo = proposer(0);
-    let ballot = expect_prepare(
-        "an idle proposer starts a ballot for a learner",
-        &solo.receive(LEARNER, Message::Ask),
-    );
-    solo.receive(ACCEPTOR, Message::Promise { ballot, accepted: None });
+    // Nothing is chosen yet, so the learner asks twice in vain.
+    for _ in 0..2 {
+        let sent = solo.receive(LEARNER, Message::Ask);
+        let ballot =
+            expect_prepare("an idle proposer starts a ballot for a learner, each time that it asks", &sent);
+        solo.receive(ACCEPTOR, Message::Promise { ballot, accepted: None });
+    }
     let sent = solo.receive(CLIENT, Message::Request { value: Value::from("red") });
     let ballot = expect_prepare(
         "a proposer that found nothing to propose is idle, so a request starts a ballot",

@@ -88,6 +88,8 @@ impl Client {
 
     /// Requests the factorial of `number`, and waits for the reply.
     ///
+    /// A valid reply of any kind is `Ok`, including `TooLarge` and `Malformed`.
+    ///
     /// Each complete reply frame increments `self.answers`. Replies may be up to `MAX_REPLY_BYTES` long.
     ///
     /// # Errors

@@ -32,7 +32,7 @@ pub enum StreamError {
 /// Reads until `buffer` is full or the stream ends, and returns the number of bytes read.
 ///
 /// The stream has ended when `read` returns `Ok(0)`. That is not an error: the result is then less than
-/// `buffer.len()`.
+/// `buffer.len()`. It never reads once the buffer is full, and an empty buffer is full from the start.
 ///
 /// # Errors
 /// Returns any error from `read` except `ErrorKind::Interrupted`, which is retried.
@@ -52,7 +52,7 @@ pub fn read_full(from: &mut impl Read, buffer: &mut [u8]) -> io::Result<usize> {
     // solution: end
 }
 
-/// Writes all of `bytes`, even if each `write` accepts only some of them.
+/// Writes all of `bytes`, even if each `write` accepts only some of them. Writing an empty slice succeeds.
 ///
 /// # Errors
 /// Returns any error from `write` except `ErrorKind::Interrupted`, which is retried. Returns
@@ -72,15 +72,15 @@ pub fn write_full(to: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
     // solution: end
 }
 
-/// Reads one frame and returns its payload, or `None` if the stream ends before the frame's first byte. It
-/// never reads beyond the end of the frame.
+/// Reads one frame and returns its payload, which may be empty, or `None` if the stream ends before the frame's
+/// first byte. It never reads beyond the end of the frame.
 ///
 /// # Errors
 /// - `CutOff` if the stream ends inside the frame. Both counts include the header: after 2 bytes of a header,
 ///   they are `got: 2, expected: 4`, and after 2 bytes of a 9-byte payload, `got: 6, expected: 13`.
 /// - `TooLong` if the payload exceeds `limit`. This is checked before allocating, because otherwise 4 bytes
 ///   from a peer could make the program allocate 4 GiB.
-/// - `Io` if reading fails.
+/// - `Io` if [`read_full`] would fail, whether in the header or in the payload.
 pub fn read_frame(from: &mut impl Read, limit: usize) -> Result<Option<Vec<u8>>, StreamError> {
     // solution: begin — Part A: read one frame
     let mut header = [0; HEADER];

@@ -132,6 +132,49 @@ impl Write for Broken {
     }
 }
 
+/// A stream that transfers `bytes_before_error` zeros, fails once with `error`, and then continues. A caller that
+/// retries or ignores the error therefore succeeds.
+struct FailsOnce {
+    bytes_before_error: usize,
+    error: Option<ErrorKind>,
+}
+
+impl FailsOnce {
+    fn after(bytes_before_error: usize, error: ErrorKind) -> Self {
+        FailsOnce { bytes_before_error, error: Some(error) }
+    }
+
+    fn transfer(&mut self, requested: usize) -> io::Result<usize> {
+        if self.bytes_before_error > 0 {
+            let count = requested.min(self.bytes_before_error);
+            self.bytes_before_error -= count;
+            return Ok(count);
+        }
+        match self.error.take() {
+            Some(kind) => Err(kind.into()),
+            None => Ok(requested),
+        }
+    }
+}
+
+impl Read for FailsOnce {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.transfer(buffer.len())?;
+        buffer[..count].fill(0);
+        Ok(count)
+    }
+}
+
+impl Write for FailsOnce {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.transfer(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 const EMPTY: &str = "no unconsumed bytes";
 const PENDING: &str = "unconsumed bytes";
 
@@ -182,6 +225,8 @@ fn part_a_bytes_go_most_significant_first() {
     expect(rule, reply, Reply::Factorial(1000).to_bytes());
     let text = Reply::Malformed("no".into()).to_bytes();
     expect("an error message is encoded as UTF-8 after the kind byte", vec![2, b'n', b'o'], text);
+    let text = Reply::Malformed(String::new()).to_bytes();
+    expect("an empty error message is encoded as the kind byte alone", vec![2], text);
 }
 
 /// Factorials up to 34! are exact, and overflow is reported instead of wrapping.
@@ -204,6 +249,10 @@ fn part_a_twenty_factorial_and_beyond_are_right() {
         expect(format!("{rule} ({number}!)"), None, factorial(number));
     }
     expect("factorial(u64::MAX) promptly returns None", None, factorial(u64::MAX));
+    // A cast to a narrower type would turn each of these numbers into 5.
+    for number in [(1 << 8) + 5, (1 << 16) + 5, (1 << 32) + 5] {
+        expect(format!("{rule} ({number}!)"), None, factorial(number));
+    }
     expect(rule, Reply::TooLarge(35).to_bytes(), answer(&35_u64.to_be_bytes()));
 }
 
@@ -211,14 +260,18 @@ fn part_a_twenty_factorial_and_beyond_are_right() {
 #[test]
 fn part_a_a_payload_that_is_no_message_is_refused_with_reasons() {
     let rule = "an invalid payload is an error that states what was read and what was expected";
-    for length in [0, 7, 9] {
+    for length in [0, 1, 4, 7, 9, 12, 16] {
         let result = Request::from_bytes(&vec![0; length]);
         let holds = result
             .as_ref()
             .is_err_and(|why| why.read.contains(&length.to_string()) && why.expected.contains('8'));
         expect_that(rule, &format!("an error with {length} in `read`, and 8 in `expected`"), holds, result);
     }
-    for reply in [&[][..], &[0], &[0; 16], &[0; 18], &[1; 8], &[1; 10], &[2, 0xFF], &[3]] {
+    let wrong_lengths: [&[u8]; 9] =
+        [&[], &[0], &[0; 9], &[0; 16], &[0; 18], &[1], &[1; 8], &[1; 10], &[1; 17]];
+    let invalid_texts: [&[u8]; 2] = [&[2, 0xFF], &[2, b'a', 0xC3]];
+    let unknown_kinds: [&[u8]; 3] = [&[3], &[3; 9], &[3; 17]];
+    for reply in wrong_lengths.into_iter().chain(invalid_texts).chain(unknown_kinds) {
         let result = Reply::from_bytes(reply);
         let holds = result
             .as_ref()
@@ -234,14 +287,13 @@ fn part_a_a_payload_that_is_no_message_is_refused_with_reasons() {
     let holds = matches!(&refused, Ok(Reply::Malformed(why)) if why.contains("3 bytes"));
     expect_that("a malformed request is answered", "Malformed, mentioning `3 bytes`", holds, refused);
 
-    let unknown = Reply::from_bytes(&[0x10]).map_err(|why| why.read);
-    let holds = unknown.as_ref().is_err_and(|read| read.contains("a reply of kind 10"));
-    expect_that(
-        "an unknown kind is shown in hexadecimal (payload [0x10])",
-        "a reply of kind 10",
-        holds,
-        unknown,
-    );
+    for (payload, description) in [(&[0x10_u8][..], "a reply of kind 10"), (&[0x09, 0], "a reply of kind 09")]
+    {
+        let unknown = Reply::from_bytes(payload).map_err(|why| why.read);
+        let holds = unknown.as_ref().is_err_and(|read| read.contains(description));
+        let rule = format!("an unknown kind is shown as two hexadecimal digits (payload {payload:?})");
+        expect_that(rule, description, holds, unknown);
+    }
 }
 
 /// The buffer is filled despite short reads.
@@ -263,6 +315,8 @@ fn part_a_a_short_read_is_not_the_whole() {
     }
     let got = read_full(&mut Trickle::of(&number[..5], 2), &mut [9; 8]).map_err(|error| error.kind());
     expect("read_full stops at EOF, and returns the number of bytes read", Ok(5), got);
+    let got = read_full(&mut Trickle::of(&[], 2), &mut [9; 8]).map_err(|error| error.kind());
+    expect("read_full returns 0 if the stream has already ended", Ok(0), got);
 }
 
 /// All bytes are written despite short writes, and a write of 0 bytes is an error.
@@ -284,6 +338,15 @@ fn part_a_a_short_write_is_not_the_whole() {
     }
     let refused = write_full(&mut Trickle::of(&[], 0), &bytes).map_err(|error| error.kind());
     expect("write_full fails if a write accepts 0 bytes", Err(ErrorKind::WriteZero), refused);
+    let mut half = [0_u8; 50];
+    let refused = write_full(&mut &mut half[..], &bytes).map_err(|error| error.kind());
+    expect(
+        "write_full fails if the stream is full after 50 of 100 bytes",
+        Err(ErrorKind::WriteZero),
+        refused,
+    );
+    let written = write_full(&mut Trickle::of(&[], 7), &[]).map_err(|error| error.kind());
+    expect("write_full succeeds if there is nothing to write", Ok(()), written);
 }
 
 /// A read or write that a signal interrupts (EINTR) is retried.
@@ -328,6 +391,23 @@ fn part_a_real_errors_come_through() {
     );
     let read = read_full(&mut Broken::after(b"abcd"), &mut [0; 4]).map_err(|error| error.kind());
     expect("read_full does not read again once the buffer is full", Ok(4), read);
+    let read = read_full(&mut Broken::default(), &mut []).map_err(|error| error.kind());
+    expect("read_full does not read into an empty buffer, which is already full", Ok(0), read);
+
+    // An expired socket timeout is `WouldBlock` or `TimedOut`, so a loop that retries these waits forever.
+    for kind in
+        [ErrorKind::WouldBlock, ErrorKind::TimedOut, ErrorKind::ConnectionReset, ErrorKind::BrokenPipe]
+    {
+        for transferred in [0, 2] {
+            let read = read_full(&mut FailsOnce::after(transferred, kind), &mut [0; 4]);
+            let rule_for_reads = format!("{rule} (read_full, after {transferred} of 4 bytes)");
+            expect(rule_for_reads, Err(kind), read.map_err(|error| error.kind()));
+
+            let written = write_full(&mut FailsOnce::after(transferred, kind), &[0; 4]);
+            let rule_for_writes = format!("{rule} (write_full, after {transferred} of 4 bytes)");
+            expect(rule_for_writes, Err(kind), written.map_err(|error| error.kind()));
+        }
+    }
 }
 
 /// Three frames in one read are decoded as three messages.
@@ -354,6 +434,29 @@ fn part_a_messages_that_arrive_together_are_told_apart() {
         let read = read_frame(&mut stream, 16).map_err(|error| error.to_string());
         expect("read_frame reads one frame, and no byte of the next", Ok(Some(payload.to_vec())), read);
     }
+
+    check_that_both_readers_return(&[]);
+    // This length needs three bytes of the header.
+    check_that_both_readers_return(&vec![7; 70_000]);
+}
+
+/// The stream holds one frame, and nothing after it.
+fn check_that_both_readers_return(payload: &[u8]) {
+    let bytes = framed(&[payload]);
+    let limit = 100_000;
+    let mut decoder = Decoder::new(limit);
+    decoder.push(&bytes);
+
+    let decoded = decoder.next_frame().map(|frame| frame.as_ref().map(Vec::len));
+    let read = read_frame(&mut &bytes[..], limit).map_err(|error| error.to_string());
+
+    let rule = "returns the last frame of a stream, whatever its length (payload lengths are shown)";
+    expect(format!("next_frame {rule}"), Ok(Some(payload.len())), decoded);
+    expect(
+        format!("read_frame {rule}"),
+        Ok(Some(payload.len())),
+        read.map(|frame| frame.as_ref().map(Vec::len)),
+    );
 }
 
 /// A frame is a 4-byte big-endian length followed by the payload.
@@ -362,11 +465,14 @@ fn part_a_a_frame_is_its_length_and_its_payload() {
     let rule = "a frame is the payload's length as a big-endian u32, followed by the payload";
     expect(rule, vec![0, 0, 0, 3, b'a', b'b', b'c'], framed(&[b"abc"]));
     expect(rule, vec![0, 0, 1, 44, 7], framed(&[&[7; 300]])[..5].to_vec());
+    expect(rule, vec![0, 1, 2, 3, 7], framed(&[&vec![7; 0x01_0203]])[..5].to_vec());
     expect("an empty payload has a header too", vec![0, 0, 0, 0], framed(&[b""]));
     let mut out = vec![9];
     frame::encode(&[7], &mut out);
     expect("`encode` keeps the bytes that `out` already holds", vec![9, 0, 0, 0, 1, 7], out);
 
+    expect(rule, Ok(0x0102_0304), frame::announced([1, 2, 3, 4], usize::MAX));
+    expect("a length of 0 is allowed", Ok(0), frame::announced([0; 4], 300));
     expect("a length equal to the limit is allowed", Ok(300), frame::announced([0, 0, 1, 44], 300));
     let refused = frame::announced([0, 0, 1, 45], 300);
     expect("a length above the limit is rejected", Err(TooLong { announced: 301, limit: 300 }), refused);
@@ -399,6 +505,15 @@ fn part_a_a_hostile_length_is_refused_before_anything_is_allocated() {
     expect(rule, Ok(Some(b"abc".to_vec())), decoder.next_frame());
     let read = read_frame(&mut &at_limit[..], 3).map_err(|error| error.to_string());
     expect(rule, Ok(Some(b"abc".to_vec())), read);
+
+    let rule = "a header that is one byte above the given limit is rejected, also after a valid frame";
+    let above_limit = [0, 0, 0, 4];
+    let refused = TooLong { announced: 4, limit: 3 };
+    decoder.push(&above_limit);
+    expect(rule, Err(refused), decoder.next_frame());
+    let read = read_frame(&mut &above_limit[..], 3);
+    let holds = matches!(&read, Err(StreamError::TooLong(why)) if *why == refused);
+    expect_that(rule, &format!("{refused:?}"), holds, read);
 }
 
 /// EOF is valid between frames. Inside a frame, it is an error that states how many bytes arrived.
@@ -420,6 +535,30 @@ fn part_a_an_end_within_a_frame_is_an_error() {
         expect("next_frame returns None for an incomplete frame", Ok(None), decoder.next_frame());
         expect("next_frame does not consume an incomplete frame", PENDING, decoder_state(&decoder));
     }
+    check_that_only_eof_cuts_a_frame_off();
+}
+
+/// Neither a short read, an interruption nor an error is the end of the stream.
+fn check_that_only_eof_cuts_a_frame_off() {
+    const FRAME: &[u8] = &[0, 0, 0, 3, b'a', b'b', b'c'];
+
+    let read = read_frame(&mut Interrupting::of(FRAME), 16).map_err(|error| error.to_string());
+    expect("read_frame continues after short and interrupted reads", Ok(Some(b"abc".to_vec())), read);
+
+    for cut in 0..FRAME.len() {
+        let read = read_frame(&mut Broken::after(&FRAME[..cut]), 16);
+        let holds =
+            matches!(&read, Err(StreamError::Io(error)) if error.kind() == ErrorKind::ConnectionReset);
+        let rule =
+            format!("read_frame returns the error of a read that fails (after {cut} bytes of a frame)");
+        expect_that(rule, "Err(Io(ConnectionReset))", holds, read);
+    }
+}
+
+/// Generates texts that are often empty, long, or surrounded by characters that are easily dropped.
+fn any_text() -> impl Strategy<Value = String> {
+    let edge_cases = vec![String::new(), " a\n".to_string(), "\0a\0".to_string(), "é".repeat(600)];
+    prop_oneof![proptest::sample::select(edge_cases), any::<String>()]
 }
 
 proptest! {
@@ -453,7 +592,12 @@ proptest! {
 
     /// Every message survives a round trip, and arbitrary bytes never cause a panic.
     #[test]
-    fn part_a_any_message_survives_the_wire(number: u64, product: u128, text: String, noise: Vec<u8>) {
+    fn part_a_any_message_survives_the_wire(
+        number in prop_oneof![Just(0_u64), Just(u64::MAX), any::<u64>()],
+        product in prop_oneof![Just(0_u128), Just(u128::MAX), any::<u128>()],
+        text in any_text(),
+        noise in any::<Vec<u8>>(),
+    ) {
         let rule = "unmarshaling a marshaled message returns the same message";
         expect(rule, Ok(Request { number }), Request::from_bytes(&Request { number }.to_bytes()));
         for reply in [Reply::Factorial(product), Reply::TooLarge(number), Reply::Malformed(text)] {

@@ -8,20 +8,30 @@ mod test_server;
 use rustix::time::{ClockId, clock_gettime};
 use simnet::rule::{expect, expect_ok, expect_that};
 use socket2::{Domain, SockRef, Socket, Type};
-use sockets::frame::TooLong;
-use sockets::message::{Reply, factorial};
+use sockets::frame::{HEADER, TooLong};
+use sockets::message::{Reply, Request, factorial};
 use sockets::naive;
 use sockets::serve::session::session;
 use sockets::serve::{Ending, Event, House, Model, Running, Settings, listen};
 use sockets::stream::StreamError;
 use std::io::{self, BufReader, ErrorKind, Read, Write};
-use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use test_server::{Peer, StopOnSuccess, TEST_TIMEOUT, TestServer, expect_full_wait, request};
+use test_server::{Peer, StopOnSuccess, TEST_TIMEOUT, TestServer, expect_full_wait, framed, request};
 
 const CONCURRENT_MODELS: [Model; 3] = [Model::Threads, Model::Poll, Model::Async];
+
+/// The event loop's backpressure threshold, as in `src/serve/poll.rs`.
+const MAX_UNSENT_BYTES: usize = 64 * 1024;
+
+/// The length of a reply that far exceeds small socket buffers and `MAX_UNSENT_BYTES` together.
+const HUGE_REPLY_BYTES: usize = 512 * 1024;
+
+/// The length of a reply that exceeds small socket buffers, but by less than `MAX_UNSENT_BYTES`. The event loop then
+/// has unsent bytes, and still reads.
+const LARGE_REPLY_BYTES: usize = 80 * 1024;
 
 fn expected(number: u64) -> Reply {
     factorial(number).map_or(Reply::TooLarge(number), Reply::Factorial)
@@ -38,6 +48,33 @@ fn start_event_loop(listener: TcpListener, house: House) -> StopOnSuccess {
     StopOnSuccess::new(
         Running::on(listener, Model::Poll, house).expect("the listener should have an address"),
     )
+}
+
+/// Returns `length` bytes in a pattern that shows whether any are lost, repeated or reordered.
+fn pattern(length: usize) -> Vec<u8> {
+    const PERIOD: usize = 251;
+    let period: Vec<u8> = (0..=u8::MAX).take(PERIOD).collect();
+    let mut bytes = period.repeat(length.div_ceil(PERIOD));
+    bytes.truncate(length);
+    bytes
+}
+
+/// Returns the framed request for a reply of `length` bytes.
+fn request_for_bytes(length: usize) -> Vec<u8> {
+    request(length as u64)
+}
+
+/// Starts a server that answers [`request_for_bytes`] with a [`pattern`].
+fn start_pattern_server(
+    model: Model,
+    settings: Settings,
+    prepare: impl FnOnce(&mut Peer),
+) -> (TestServer, Peer) {
+    let service = Arc::new(|payload: &[u8]| {
+        let length = Request::from_bytes(payload).ok()?.number;
+        Some(pattern(usize::try_from(length).unwrap()))
+    });
+    TestServer::start_with_service(model, settings, service, prepare)
 }
 
 fn answers(model: Model) {
@@ -63,6 +100,58 @@ fn answers(model: Model) {
         matches!(ending, Ending::Gone(_)),
         ending,
     );
+
+    check_that_a_partial_request_delays_no_reply(model, &server);
+    check_that_malformed_requests_are_answered(model, &server);
+    check_that_a_reset_is_an_error(model, &server);
+}
+
+/// A request arrives together with the start of another, which the client never completes.
+fn check_that_a_partial_request_delays_no_reply(model: Model, server: &TestServer) {
+    for cut in [HEADER - 1, HEADER, HEADER + 1] {
+        let mut peer = server.connect();
+        peer.send(&[&request(5)[..], &request(6)[..cut]].concat());
+        let rule = format!("{model}: a request is answered although the next one is incomplete");
+        peer.expect_payload(&rule, &expected(5).to_bytes());
+
+        peer.stream.shutdown(Shutdown::Write).unwrap();
+        let ending = server.ending(peer.address());
+        let rule = format!("{model}: EOF after {cut} bytes of a frame is an error");
+        expect_that(rule, "Gone", matches!(ending, Ending::Gone(_)), ending);
+    }
+}
+
+/// An empty frame and a frame of 2 bytes are valid frames, although they hold no valid request.
+fn check_that_malformed_requests_are_answered(model: Model, server: &TestServer) {
+    for payload in [&[][..], &[1, 2]] {
+        let mut peer = server.connect();
+        peer.send(&[framed(payload), request(5)].concat());
+
+        let reply = peer.reply();
+        let rule = format!("{model}: every frame within the limit is answered (payload {payload:?})");
+        expect_that(rule, "Some(Malformed(..))", matches!(reply, Some(Reply::Malformed(_))), reply);
+        let rule = format!("{model}: the session continues after the payload {payload:?}");
+        expect(rule, Some(expected(5)), peer.reply());
+
+        peer.stream.shutdown(Shutdown::Write).unwrap();
+        let rule = format!("{model}: EOF between frames ends the session normally");
+        expect(rule, Ending::Done, server.ending(peer.address()));
+    }
+}
+
+/// The client resets its connection between two frames, so the server's next read fails.
+fn check_that_a_reset_is_an_error(model: Model, server: &TestServer) {
+    let mut peer = server.connect();
+    let address = peer.address();
+    peer.send(&request(5));
+    expect(format!("{model}: the next client is served"), Some(expected(5)), peer.reply());
+
+    SockRef::from(&peer.stream).set_linger(Some(Duration::ZERO)).unwrap();
+    drop(peer);
+
+    let ending = server.ending(address);
+    let rule = format!("{model}: a read that fails is an error, even between frames");
+    expect_that(rule, "Gone", matches!(ending, Ending::Gone(_)), ending);
 }
 
 /// Settings under which a request's payload is exactly at the limit.
@@ -96,8 +185,14 @@ fn rejects_an_oversized_frame(model: Model) {
 
     peer.stream.shutdown(Shutdown::Write).unwrap();
     let ending = server.ending(peer.address());
-    let holds = matches!(ending, Ending::Refused(_));
-    expect_that(format!("{model}: an oversized frame ends the session"), "Refused", holds, ending);
+    let text = TooLong { announced: 9, limit: 8 }.to_string();
+    let holds = matches!(&ending, Ending::Refused(why) if why.contains(&text));
+    expect_that(
+        format!("{model}: an oversized frame ends the session"),
+        &format!("Refused({text:?})"),
+        holds,
+        ending,
+    );
 }
 
 /// Checks that `session` rejects an oversized frame. A whole blocking server would also need Part C's lingering
@@ -245,6 +340,58 @@ fn part_b_however_requests_are_cut_each_is_answered_once_in_order() {
         expect(format!("{model}: the server closes after its last reply"), None, peer.reply());
         let rule = format!("{model}: EOF between frames ends the session normally");
         expect(rule, Ending::Done, server.ending(peer.address()));
+        let rule = format!("{model}: the server reports one `Answered` event per request, and not per read");
+        expect(rule, 1 + 100, server.answered());
+
+        check_that_every_payload_reaches_the_service_once(model);
+        check_that_long_replies_arrive_whole(model);
+    }
+}
+
+/// An echo service gets requests that are empty, repeated, as long as the limit, or need no reply.
+fn check_that_every_payload_reaches_the_service_once(model: Model) {
+    const NEEDS_NO_REPLY: &[u8] = b"quiet";
+    // This limit is above the default, and above the size of one read.
+    let longest = pattern(20_000);
+    let settings = Settings { longest_frame: longest.len(), ..Settings::default() };
+    let (lengths_tx, lengths) = channel();
+    let echo = Arc::new(move |payload: &[u8]| {
+        let _ = lengths_tx.send(payload.len());
+        if payload == NEEDS_NO_REPLY { None } else { Some(payload.to_vec()) }
+    });
+
+    let (server, mut peer) =
+        TestServer::start_with_service(model, settings, echo, |peer| peer.send(&framed(NEEDS_NO_REPLY)));
+    let rule =
+        format!("{model}: `Answered` names the client, and is also reported if a request needs no reply");
+    server.expect_answered(&rule, peer.address());
+
+    let pipelined: [&[u8]; 7] = [b"", b"same", b"same", NEEDS_NO_REPLY, b"next", &longest, b""];
+    peer.send(&pipelined.map(framed).concat());
+    let rule = format!("{model}: the client gets exactly the frames that `house.answer` returns, in order");
+    for payload in pipelined {
+        if payload != NEEDS_NO_REPLY {
+            peer.expect_payload(&rule, payload);
+        }
+    }
+
+    let mut sent_lengths = vec![NEEDS_NO_REPLY.len()];
+    sent_lengths.extend(pipelined.map(<[u8]>::len));
+    let rule = format!("{model}: `house.answer` is called once per request (payload lengths are shown)");
+    expect(rule, sent_lengths, lengths.try_iter().collect());
+}
+
+/// Three requests arrive in one read, and the first reply alone fills the buffers. No further input follows.
+fn check_that_long_replies_arrive_whole(model: Model) {
+    let lengths = [HUGE_REPLY_BYTES, 1, LARGE_REPLY_BYTES];
+    let requests = lengths.map(request_for_bytes).concat();
+
+    let (_server, mut peer) = start_pattern_server(model, Settings::default(), |peer| peer.send(&requests));
+
+    for length in lengths {
+        let rule =
+            format!("{model}: every request of a read is answered in full, however long the replies are");
+        peer.expect_payload(&rule, &pattern(length));
     }
 }
 
@@ -281,6 +428,28 @@ fn part_b_half_closed_is_not_closed() {
         expect(rule, Some(expected(5)), peer.reply());
         expect(format!("{model}: the server closes after its last reply"), None, peer.reply());
     }
+    for model in CONCURRENT_MODELS {
+        check_that_unsent_bytes_survive_a_half_close(model);
+    }
+}
+
+/// The client half-closes while the socket buffers are full, and starts to read only afterwards.
+fn check_that_unsent_bytes_survive_a_half_close(model: Model) {
+    let (server, mut peer) = start_pattern_server(model, Settings::default(), |peer| {
+        peer.send(&request_for_bytes(LARGE_REPLY_BYTES));
+        peer.stream.shutdown(Shutdown::Write).unwrap();
+    });
+    expect(format!("{model}: the server accepts the client"), Event::Accepted(peer.address()), server.next());
+
+    // The event loop serves its connections before it accepts new ones. So once the reply has begun and another
+    // client has been accepted, it has read the EOF.
+    let rule = format!("{model}: a client that half-closes while bytes are unsent still gets all of them");
+    expect_ok(&rule, "the start of the reply", peer.stream.peek(&mut [0]));
+    let _other = server.connect();
+    server.next();
+
+    peer.expect_payload(&rule, &pattern(LARGE_REPLY_BYTES));
+    expect(format!("{model}: the server closes after its last reply"), None, peer.reply());
 }
 
 /// Head-of-line blocking: the second client stays in the backlog until the stalled first one disconnects.
@@ -377,6 +546,37 @@ fn part_b_a_client_that_does_not_read_is_not_read_from() {
             expect(rule, Some(&expected(34)), reply.as_ref());
         }
     }
+
+    check_that_the_event_loop_reads_below_the_threshold();
+    check_that_a_lingering_connection_reads_and_writes();
+}
+
+/// The client does not read a reply whose frame is one byte shorter than the threshold, and sends another request.
+fn check_that_the_event_loop_reads_below_the_threshold() {
+    let first = request_for_bytes(MAX_UNSENT_BYTES - HEADER - 1);
+    let (server, mut peer) = start_pattern_server(Model::Poll, Settings::default(), |peer| peer.send(&first));
+    server.expect_answered("poll: the server answers a request", peer.address());
+
+    peer.send(&request_for_bytes(1));
+
+    let rule = "poll: an open connection polls for IN while fewer than `MAX_UNSENT_BYTES` are unsent";
+    server.expect_answered(rule, peer.address());
+}
+
+/// The client is rejected while a huge reply is unsent. It sends more than the buffers hold, and only then reads.
+fn check_that_a_lingering_connection_reads_and_writes() {
+    let oversized_header = vec![0xFF; HEADER];
+    let bytes = [request_for_bytes(HUGE_REPLY_BYTES), oversized_header].concat();
+    let (_server, mut peer) =
+        start_pattern_server(Model::Poll, Settings::default(), |peer| peer.send(&bytes));
+
+    let rule = "poll: a lingering connection polls for IN, however many bytes are unsent";
+    expect_ok(rule, "a server that discards 256 KiB", peer.stream.write_all(&pattern(256 * 1024)));
+
+    let rule = "poll: a lingering connection polls for OUT, so a rejected client still gets every reply";
+    peer.expect_payload(rule, &pattern(HUGE_REPLY_BYTES));
+    let reply = peer.reply();
+    expect_that(rule, "Some(Malformed(..))", matches!(reply, Some(Reply::Malformed(_))), reply);
 }
 
 /// One client sends nothing, and another sends half a request. Both must hit the idle timeout.
@@ -392,12 +592,49 @@ fn part_b_a_silent_client_is_closed() {
             expect(&rule, Ending::Silent, server.ending(silent.address()));
             expect_full_wait(&rule, timeout, begun.elapsed());
         }
+
+        let ending = ending_of_a_client_that_never_reads(model, HUGE_REPLY_BYTES);
+        expect(format!("{model}: a write that times out ends the session"), Ending::Silent, ending);
     }
     for model in [Model::Poll, Model::Async] {
         check_that_a_reply_restarts_the_timeout(model, 1);
         // This reply does not fit in the socket's buffers.
         check_that_a_reply_restarts_the_timeout(model, 1 << 20);
+        check_that_a_rejected_client_gets_the_idle_timeout(model);
     }
+
+    // A draining connection that polls for IN reads EOF again and again, and so never becomes idle. It ends with `Done`
+    // on a system whose buffers hold the whole reply.
+    let ending = ending_of_a_client_that_never_reads(Model::Poll, LARGE_REPLY_BYTES);
+    let holds = matches!(ending, Ending::Silent | Ending::Done);
+    expect_that("poll: the idle timeout also closes a draining connection", "Silent or Done", holds, ending);
+}
+
+/// The client requests a reply of `reply_bytes`, half-closes, and never reads.
+fn ending_of_a_client_that_never_reads(model: Model, reply_bytes: usize) -> Ending {
+    let settings = Settings { patience: Duration::from_millis(20), ..Settings::default() };
+    let (server, peer) = start_pattern_server(model, settings, |peer| {
+        peer.send(&request_for_bytes(reply_bytes));
+        peer.stream.shutdown(Shutdown::Write).unwrap();
+    });
+    server.ending(peer.address())
+}
+
+/// The client's first frame is too long, and the client then neither sends nor closes.
+fn check_that_a_rejected_client_gets_the_idle_timeout(model: Model) {
+    let timeout = Duration::from_millis(50);
+    let settings = Settings { patience: timeout, ..Settings::default() };
+    let begun = Instant::now();
+
+    let (server, mut peer) = TestServer::start_after_sending(model, settings, &[0xFF; HEADER]);
+    let ending = server.ending(peer.address());
+
+    let rule = format!("{model}: the connection of a rejected client lingers for the idle timeout");
+    expect_full_wait(&rule, timeout, begun.elapsed());
+    expect_that(rule, "Refused", matches!(ending, Ending::Refused(_)), ending);
+    let reply = peer.reply();
+    let rule = format!("{model}: an oversized first frame gets an error reply");
+    expect_that(rule, "Some(Malformed(..))", matches!(reply, Some(Reply::Malformed(_))), reply);
 }
 
 /// The service takes a whole idle timeout to compute a reply, and the client never reads. Writing the reply, or a part
@@ -469,12 +706,36 @@ fn part_b_a_server_can_start_again_at_once() {
     expect_that("naive code: a connection in TIME_WAIT blocks the port", "AddrInUse", holds, refused);
 
     let first = expect_ok("listen succeeds on a free port", "a listener", ours((UNUSED_LOOPBACK, 0).into()));
+    let is_nonblocking = SockRef::from(&first).nonblocking().unwrap();
+    expect_that(
+        "`listen` returns a blocking socket",
+        "a blocking socket",
+        !is_nonblocking,
+        "a nonblocking socket",
+    );
     let address = serve_once(first);
+    expect("`listen` binds the given address", IpAddr::from(UNUSED_LOOPBACK), address.ip());
     let again = expect_ok("a restarted server can bind its port immediately", "a listener", ours(address));
     let second = ours(address);
     let holds = matches!(second, Err(ErrorKind::AddrInUse));
     expect_that("two servers cannot listen on the same port", "AddrInUse", holds, second);
     drop(again);
+
+    check_that_listen_supports_ipv6();
+}
+
+/// Compares `listen` with the standard library, because both must fail on a machine without IPv6.
+fn check_that_listen_supports_ipv6() {
+    fn bound_ip(listener: io::Result<TcpListener>) -> Result<IpAddr, ErrorKind> {
+        match listener {
+            Ok(listener) => Ok(listener.local_addr().unwrap().ip()),
+            Err(error) => Err(error.kind()),
+        }
+    }
+
+    let address = SocketAddr::from((Ipv6Addr::LOCALHOST, 0));
+    let rule = "`listen` handles an IPv6 address as `TcpListener::bind` does";
+    expect(rule, bound_ip(TcpListener::bind(address)), bound_ip(listen(address, 1)));
 }
 
 /// Checks that the backlog limits the connections that wait for a listener which never accepts. Linux queues
@@ -493,4 +754,14 @@ fn part_b_listener_has_the_backlog_that_was_asked_for() {
         waiting.len() < 10,
         waiting.len(),
     );
+
+    let backlog = 12;
+    let listener = listen((Ipv4Addr::LOCALHOST, 0).into(), backlog);
+    let listener = expect_ok("listen succeeds on a free port", "a listener", listener);
+    let mut queued = Vec::new();
+    for number in 1..=backlog {
+        let connected = TcpStream::connect_timeout(&listener.local_addr().unwrap(), TEST_TIMEOUT);
+        let rule = format!("a listener with a backlog of {backlog} queues connection {number}");
+        queued.push(expect_ok(rule, "a connection", connected));
+    }
 }

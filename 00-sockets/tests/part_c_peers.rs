@@ -14,6 +14,7 @@ use sockets::frame::TooLong;
 use sockets::message::Reply;
 use sockets::naive;
 use sockets::serve::{Ending, Model, Settings, listen};
+use sockets::stream::StreamError;
 use sockets::udp::{CountClient, CountError};
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs, UdpSocket};
@@ -21,7 +22,7 @@ use std::process::Command;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
-use test_server::{TEST_TIMEOUT, TestServer, expect_full_wait, is_timeout, request, timed_out};
+use test_server::{TEST_TIMEOUT, TestServer, expect_full_wait, framed, is_timeout, request, timed_out};
 
 const LOCALHOST: &str = "127.0.0.1";
 const SHORT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -39,6 +40,16 @@ fn closed_port() -> ([TcpStream; 2], SocketAddr) {
     let listener = TcpListener::bind(any_port()).unwrap();
     let address = listener.local_addr().unwrap();
     ([TcpStream::connect(address).unwrap(), listener.accept().unwrap().0], address)
+}
+
+/// Returns a client, and the other end of its connection, on which the test acts as the server.
+fn client_and_server() -> (Client, TcpStream) {
+    let listener = TcpListener::bind(any_port()).unwrap();
+    let connected = Client::connect(LOCALHOST, listener.local_addr().unwrap().port(), TEST_TIMEOUT);
+    let client = expect_ok("the client connects to a listening server", "a connection", connected);
+    let (server, _) = listener.accept().unwrap();
+    server.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+    (client, server)
 }
 
 /// Asks for 5!, and fails the test if the client waits for `awaited` until it times out.
@@ -133,6 +144,24 @@ fn part_c_a_write_that_succeeds_says_nothing() {
         answer,
     );
     check_that_every_reply_frame_counts(&listener);
+    check_that_a_reset_is_reported_as_closed();
+}
+
+/// The server resets the connection without closing it first, so the client gets `ConnectionReset`.
+fn check_that_a_reset_is_reported_as_closed() {
+    let (mut client, server) = client_and_server();
+    SockRef::from(&server).set_linger(Some(Duration::ZERO)).unwrap();
+    drop(server);
+
+    let answer = ask(&mut client, "a server that had reset the connection");
+    let holds = matches!(answer, Err(ClientError::Closed(0)));
+    expect_that("ConnectionReset is reported as Closed", "Err(Closed(0))", holds, answer);
+
+    // A half-close after the reset fails with `NotConnected`.
+    let finished = client.finish();
+    let holds = matches!(finished, Err(ClientError::Broken(0, StreamError::Io(_))));
+    let rule = "any other I/O error, such as NotConnected, is reported as Broken";
+    expect_that(rule, "Err(Broken(0, Io(..)))", holds, finished);
 }
 
 /// The server sends a reply of the maximum length, a frame that is not a reply, and half of a header. It then
@@ -193,7 +222,7 @@ fn check_that_every_address_is_tried() {
     let (_held, closed) = closed_port();
     let addresses: Vec<SocketAddr> =
         ("localhost", closed.port()).to_socket_addrs().into_iter().flatten().collect();
-    let [_, .., last] = addresses[..] else { return repeat_test_with_two_addresses() };
+    let [first, .., last] = addresses[..] else { return repeat_test_with_two_addresses() };
 
     let connected = Client::connect("localhost", closed.port(), TEST_TIMEOUT);
     expect_that(
@@ -210,6 +239,43 @@ fn check_that_every_address_is_tried() {
         &format!("a connection to {open}"),
         Client::connect("localhost", open.port(), TEST_TIMEOUT),
     );
+
+    // A name can also have an address that this machine cannot bind, such as `::1` without IPv6.
+    for &address in &addresses {
+        if address != closed
+            && let Ok(_listener) = TcpListener::bind(address)
+        {
+            let rule = "the client finds a server that listens on only one address of a name";
+            let connected = Client::connect("localhost", closed.port(), TEST_TIMEOUT);
+            expect_ok(rule, &format!("a connection to {address}"), connected);
+        }
+    }
+
+    if cfg!(target_os = "linux") {
+        check_that_a_timeout_leads_to_the_next_address(first, last);
+    }
+}
+
+/// Fills the backlog at the `first` address of `localhost`, so that Linux ignores further attempts there. If that
+/// address cannot be bound, an attempt fails with its own error instead.
+fn check_that_a_timeout_leads_to_the_next_address(first: SocketAddr, last: SocketAddr) {
+    let listener = TcpListener::bind(first);
+    if let Ok(listener) = &listener {
+        SockRef::from(listener).listen(1).unwrap();
+    }
+
+    let rule = "the client tries every address of a name, whichever error an attempt ends with";
+    let mut queued = Vec::new();
+    let error = loop {
+        match Client::connect("localhost", first.port(), SHORT_TIMEOUT) {
+            Ok(client) => queued.push(client),
+            Err(error) => break error,
+        }
+        expect_that(rule, "fewer than 10 connections in a backlog of 1", queued.len() < 10, queued.len());
+    };
+
+    let holds = matches!(error, ClientError::Unreachable(address, _) if address == last);
+    expect_that(rule, &format!("Unreachable({last}, …)"), holds, error);
 }
 
 /// Runs the current test again in a Linux mount namespace whose `/etc/hosts` gives `localhost` two addresses. A system
@@ -378,6 +444,47 @@ fn part_c_a_server_that_speaks_something_else_is_told_from_ours() {
         );
         server.join().unwrap();
     }
+    check_that_valid_requests_and_replies_pass_unchanged();
+    check_the_shortest_and_the_longest_frame();
+}
+
+/// The server has sent one reply of each kind in advance, and afterwards reads the client's requests.
+fn check_that_valid_requests_and_replies_pass_unchanged() {
+    let (mut client, mut server) = client_and_server();
+    let exchanges =
+        [(0, Reply::Factorial(1)), (u64::MAX, Reply::TooLarge(u64::MAX)), (7, Reply::Malformed("no".into()))];
+    let mut requests = Vec::new();
+
+    for (number, reply) in exchanges {
+        server.write_all(&framed(&reply.to_bytes())).unwrap();
+        let answer = client.ask(number).map_err(|error| error.to_string());
+        expect("`ask` returns a valid reply of any kind", Ok(reply), answer);
+        requests.extend(request(number));
+    }
+    drop(client);
+
+    let rule = "`ask` sends one frame, which holds the request for its number";
+    let mut received = Vec::new();
+    expect_ok(rule, "requests, and then EOF", server.read_to_end(&mut received));
+    expect(rule, requests, received);
+}
+
+/// The server sends an empty frame, and then announces one byte more than a reply may have.
+fn check_the_shortest_and_the_longest_frame() {
+    let (mut client, mut server) = client_and_server();
+    server.write_all(&framed(&[])).unwrap();
+    server.write_all(&1025_u32.to_be_bytes()).unwrap();
+    server.shutdown(Shutdown::Write).unwrap();
+    let awaited = "bytes that the server had already sent";
+
+    let answer = ask(&mut client, awaited);
+    let holds = matches!(answer, Err(ClientError::NoReply(_)));
+    expect_that("an empty frame is an invalid reply, and not EOF", "Err(NoReply(..))", holds, answer);
+
+    let answer = ask(&mut client, awaited);
+    let holds = matches!(answer, Err(ClientError::Broken(1, StreamError::TooLong(_))));
+    let rule = "a frame above `MAX_REPLY_BYTES` is reported as Broken, with the number of frames before it";
+    expect_that(rule, "Err(Broken(1, TooLong(..)))", holds, answer);
 }
 
 /// Connecting to a server with a full backlog times out. Linux only.
@@ -573,6 +680,17 @@ fn part_c_a_datagram_is_counted_whole() {
         Ok(shortest),
         Counter::default().count(&[0, 0, 0, 9]),
     );
+    let empty = NoDatagram { read: 0, ..too_short };
+    expect("an empty datagram is rejected", Err(empty), counter.count(&[]));
+
+    // The total outgrows 32 bits, and the same request arrives twice.
+    counter.total = u64::from(u32::MAX);
+    for sequence in [0, 0, u32::MAX] {
+        let total = counter.total + LONGEST as u64;
+        let reply = Counted { sequence, length: LONGEST as u32, total };
+        let rule = "every datagram is counted, and its reply has its own length and the new total";
+        expect(rule, Ok(reply), counter.count(&datagram::request(sequence, LONGEST)));
+    }
 }
 
 /// The OS silently truncates a datagram that does not fit in the receive buffer.
@@ -605,6 +723,7 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
     check_that_ignored_datagrams_do_not_change_the_wait("datagrams that are longer than a reply", |reply| {
         [&reply.to_bytes()[..], &[0]].concat()
     });
+    check_that_the_reply_is_found_among_other_datagrams();
 
     let socket = UdpSocket::bind(any_port()).unwrap();
     socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
@@ -658,6 +777,36 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
     server.join().unwrap();
 }
 
+/// The client has a single attempt, and its reply arrives after many datagrams that it must ignore.
+fn check_that_the_reply_is_found_among_other_datagrams() {
+    let socket = UdpSocket::bind(any_port()).unwrap();
+    socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+    let client = CountClient::new(LOCALHOST, socket.local_addr().unwrap().port(), TEST_TIMEOUT, 1).unwrap();
+    let server = thread::spawn(move || {
+        let mut buffer = vec![0; LONGEST];
+        let (length, peer) = receive_datagram("the client sends its request", &socket, &mut buffer);
+        let reply = Counter::default().count(&buffer[..length]).unwrap();
+
+        // Every proper prefix of a reply is malformed, including the empty one.
+        let other = Counted { length: 1, total: 1, ..reply };
+        for length in 0..other.to_bytes().len() {
+            socket.send_to(&other.to_bytes()[..length], peer).unwrap();
+        }
+        for distance in [1, 1 << 16, u32::MAX] {
+            let sequence = reply.sequence.wrapping_add(distance);
+            socket.send_to(&Counted { sequence, ..other }.to_bytes(), peer).unwrap();
+        }
+        socket.send_to(&reply.to_bytes(), peer).unwrap();
+    });
+
+    let rule = "empty datagrams, truncated replies and replies to other requests are ignored";
+    let (counted, _) = count(rule, client, 20);
+
+    let reply = Counted { sequence: 1, length: 20, total: 20 };
+    expect(rule, Ok(reply), counted.map_err(|error| error.to_string()));
+    server.join().unwrap();
+}
+
 /// Keeps answering a request with what `spoil` makes of the reply. The client must retransmit after its timeout.
 fn check_that_ignored_datagrams_do_not_change_the_wait(kind: &str, spoil: fn(Counted) -> Vec<u8>) {
     // A stall of this thread that exceeds the timeout makes even a wrong client retransmit.
@@ -696,11 +845,11 @@ fn check_that_ignored_datagrams_do_not_change_the_wait(kind: &str, spoil: fn(Cou
 fn part_c_a_server_of_datagrams_that_is_not_there_is_noticed() {
     let silent = UdpSocket::bind(any_port()).unwrap();
     let port = silent.local_addr().unwrap().port();
-    // A timeout of 1 ns has expired before the client can start to wait.
-    for timeout in [Duration::from_millis(10), Duration::from_nanos(1)] {
-        let rule = "the client gives up after 3 unanswered attempts";
-        let (counted, _) = count(rule, CountClient::new(LOCALHOST, port, timeout, 3).unwrap(), 10);
-        let holds = matches!(counted, Err(CountError::Silent(_, 3, _)));
+    // A timeout of 1 ns has expired before the client can start to wait, so even many attempts take no time.
+    for (timeout, tries) in [(Duration::from_millis(10), 3), (Duration::from_nanos(1), 40)] {
+        let rule = &format!("the client gives up after {tries} unanswered attempts of {timeout:?} each");
+        let (counted, _) = count(rule, CountClient::new(LOCALHOST, port, timeout, tries).unwrap(), 10);
+        let holds = matches!(counted, Err(CountError::Silent(_, attempts, _)) if attempts == tries);
         expect_that(rule, &format!("Silent, with a timeout of {timeout:?}"), holds, counted);
     }
     // A connected UDP socket receives only from its peer. Connecting this one to itself keeps the port

@@ -1,15 +1,20 @@
 //! Part D: at-least-once and at-most-once RPC over a network that loses, duplicates and delays messages.
 
+use proptest::prelude::*;
+use proptest::sample::select;
 use simnet::campaign::TestId;
 use simnet::fault::{Fault, Plan};
 use simnet::rule::{expect, expect_that};
 use simnet::solo::Sent;
 use simnet::swarm::NetworkConditions;
 use simnet::{Campaign, Chance, Delay, DiskOutcome, Judgement, NodeId, Observe, Sim, Solo, Trial, this_test};
-use sockets::rpc::call::dispatch;
+use sockets::rpc::call::{LONGEST_TEXT, dispatch};
 use sockets::rpc::rules::{ANSWERED, judge_history, situation};
 use sockets::rpc::setup::{Roles, Scene, all_done};
-use sockets::rpc::{Answer, Call, Message, Node, Output, Registry, RequestId, Semantics, Server, View};
+use sockets::rpc::{
+    Answer, Call, Client, Message, Node, Output, Registry, RequestId, Semantics, Server, View,
+};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const CLIENT: NodeId = NodeId(1);
@@ -70,6 +75,63 @@ fn part_d_calls_and_answers_survive_the_wire() {
         expect(rule, begins, &bytes[..begins.len().min(bytes.len())]);
         expect("a call survives marshaling and unmarshaling", Ok(call), Call::from_bytes(&bytes));
     }
+
+    let texts = ["", "k", " Ké\n", "\0"];
+    for key in texts {
+        for text in texts {
+            for (call, bytes) in each_kind_of_call(key, text) {
+                expect(format!("{call:?} is marshaled as the table shows"), &bytes, &call.to_bytes());
+                expect(
+                    format!("{bytes:?} is unmarshaled as the table shows"),
+                    Ok(call),
+                    Call::from_bytes(&bytes),
+                );
+            }
+        }
+    }
+
+    let longest = "x".repeat(LONGEST_TEXT);
+    for (call, bytes) in each_kind_of_call(&longest, &longest) {
+        let rule = format!("a string may have `LONGEST_TEXT` bytes (kind {})", bytes[0]);
+        let marshaled = call.to_bytes();
+        expect_that(
+            &rule,
+            &format!("the table's {} bytes", bytes.len()),
+            marshaled == bytes,
+            marshaled.len(),
+        );
+        let is_same_call = Call::from_bytes(&bytes).map(|arrived| arrived == call);
+        expect(format!("{rule}, and is unmarshaled unchanged"), Ok(true), is_same_call);
+    }
+}
+
+/// Returns a get, a put and an append, each with its bytes.
+fn each_kind_of_call(key: &str, text: &str) -> [(Call, Vec<u8>); 3] {
+    fn encoded(kind: u8, strings: &[&str]) -> Vec<u8> {
+        let mut bytes = vec![kind];
+        for string in strings {
+            bytes.extend(u16::try_from(string.len()).unwrap().to_be_bytes());
+            bytes.extend(string.as_bytes());
+        }
+        bytes
+    }
+
+    [
+        (Call::Get { key: key.into() }, encoded(1, &[key])),
+        (Call::Put { key: key.into(), value: text.into() }, encoded(2, &[key, text])),
+        (Call::Append { key: key.into(), text: text.into() }, encoded(3, &[key, text])),
+    ]
+}
+
+/// Returns calls that read, create, overwrite and extend two keys. One key and one text are empty.
+fn assorted_calls() -> Vec<Call> {
+    let mut calls = Vec::new();
+    for key in ["k", ""] {
+        for text in ["", "x", "yz"] {
+            calls.extend(each_kind_of_call(key, text).map(|(call, _)| call));
+        }
+    }
+    calls
 }
 
 /// Anyone can send the server a datagram, so the skeleton must handle arbitrary bytes.
@@ -101,12 +163,41 @@ fn part_d_what_is_no_call_is_refused_and_changes_nothing() {
     expect("`dispatch` executes a valid call once", Some("vw"), registry.get("k"));
     expect("`dispatch` returns the marshaled answer", Ok(Answer::Length(2)), answer);
 
-    // No proper prefix of a call is a valid call.
-    let whole = Call::Append { key: "key".into(), text: "text".into() }.to_bytes();
-    for length in 0..whole.len() {
-        let call = Call::from_bytes(&whole[..length]);
-        expect_that("a truncated call is rejected", "an error", call.is_err(), call);
+    for (_, whole) in each_kind_of_call("key", "text") {
+        for length in 0..whole.len() {
+            expect_refused("a truncated call", &whole[..length]);
+        }
+        expect_refused("a call with a trailing byte", &[&whole[..], &[0]].concat());
+        for kind in [0, 4, 0x81] {
+            expect_refused("a call of an unknown kind", &[&[kind], &whole[1..]].concat());
+        }
+        let first_byte_of_key = 3;
+        for index in [first_byte_of_key, whole.len() - 1] {
+            let mut bytes = whole.clone();
+            bytes[index] = 0xFF;
+            expect_refused("a call with invalid UTF-8", &bytes);
+        }
     }
+
+    let mut model = registry.clone();
+    for call in assorted_calls() {
+        let answer = Answer::from_bytes(&dispatch(&mut registry, &call.to_bytes()));
+        let rule = format!("`dispatch` has the answer and the effect of `Registry::execute` ({call:?})");
+        expect(&rule, Ok(model.execute(&call)), answer);
+        expect(&rule, &model, &registry);
+    }
+}
+
+/// Checks that both `Call::from_bytes` and `dispatch` reject `bytes`.
+fn expect_refused(description: &str, bytes: &[u8]) {
+    let rule = format!("{description} is rejected, and changes nothing (call {bytes:?})");
+    let call = Call::from_bytes(bytes);
+    expect_that(&rule, "an error", call.is_err(), &call);
+
+    let mut registry = Registry::default();
+    let answer = Answer::from_bytes(&dispatch(&mut registry, bytes));
+    expect(&rule, Ok(Answer::Refused(call.unwrap_err().to_string())), answer);
+    expect(&rule, Registry::default(), registry);
 }
 
 /// Serial number arithmetic: 0 follows 65535, and is newer.
@@ -114,6 +205,9 @@ fn part_d_what_is_no_call_is_refused_and_changes_nothing() {
 fn part_d_numbers_come_round() {
     expect("next increments the request ID", RequestId(8), RequestId(7).next());
     expect("next wraps from 65535 to 0", RequestId(0), RequestId(u16::MAX).next());
+    for id in 0..u16::MAX {
+        expect("next increments every request ID below 65535", RequestId(id + 1), RequestId(id).next());
+    }
     for (new, old, newer) in [
         (1, 0, true),
         (0, 1, false),
@@ -124,6 +218,14 @@ fn part_d_numbers_come_round() {
         (32_768, 0, false),
         (0, 32_768, false),
         (10, 65_000, true),
+        (32_768, 32_767, true),
+        (32_767, 32_768, false),
+        (32_766, u16::MAX, true),
+        (32_767, u16::MAX, false),
+        (0, 32_769, true),
+        (32_769, 0, false),
+        (0, 0, false),
+        (u16::MAX, u16::MAX, false),
     ] {
         let describe = |newer| format!("#{new} is {} than #{old}", if newer { "newer" } else { "not newer" });
         let rule = "an ID is newer if it is 1 to 32767 steps ahead, counting with wraparound";
@@ -143,6 +245,8 @@ fn part_d_at_least_once_carries_out_what_arrives() {
     server.crash_and_restart(DiskOutcome::LoseUnsynced);
     let rule = "at-least-once: both executions survive a crash";
     expect(rule, ServerState::new("xx", 2), state(server.process()));
+
+    check_against_the_model(Semantics::AtLeastOnce);
 }
 
 /// A put is idempotent, but a late duplicate can still overwrite a newer value.
@@ -200,6 +304,23 @@ fn part_d_a_copy_gets_the_same_answer_and_is_not_carried_out() {
         state(server.process()),
     );
     check_duplicates_across_the_wraparound();
+    check_that_a_malformed_call_is_answered();
+}
+
+/// Without a reply, the sender of a malformed call would retransmit it forever.
+fn check_that_a_malformed_call_is_answered() {
+    for call in [vec![], vec![9]] {
+        let mut server = server(Semantics::AtMostOnce);
+        let answer = dispatch(&mut Registry::default(), &call);
+        let refusal = vec![Outgoing { to: CLIENT, message: Message::Reply { id: RequestId(1), answer } }];
+
+        for transmission in ["the request", "its duplicate"] {
+            let sent = outgoing(server.receive(CLIENT, request(1, call.clone())));
+            let rule =
+                format!("a malformed call gets the answer of `dispatch` (call {call:?}, {transmission})");
+            expect(rule, &refusal, &sent);
+        }
+    }
 }
 
 fn check_duplicates_across_the_wraparound() {
@@ -235,6 +356,156 @@ fn part_d_an_answer_leaves_when_its_call_is_durable() {
     let rule =
         "a get is logged too, so after a crash its duplicate gets the stored answer and not the newer value";
     expect(rule, vec![Outgoing { to: CLIENT, message: stored }], again);
+
+    check_against_the_model(Semantics::AtMostOnce);
+}
+
+/// The number of clients in a random run.
+const CLIENTS: u32 = 3;
+
+/// One event in a random run of the server.
+#[derive(Clone, Debug)]
+enum Step {
+    /// A client sends a new call. Its ID is `id_distance` ahead of the previous one, because any calls in between were
+    /// abandoned.
+    NewCall { client: NodeId, call: Call, id_distance: u16, is_lost: bool },
+    /// A request arrives again, or late. An `age` of 0 is the client's latest call.
+    Duplicate { client: NodeId, age: usize },
+    /// The server crashes, and loses what it has not synced.
+    Crash,
+}
+
+fn any_step() -> impl Strategy<Value = Step> {
+    let client = (1..=CLIENTS).prop_map(NodeId);
+    let id_distance = select(vec![1_u16, 1, 1, 1_000]);
+    let is_lost = select(vec![false, false, false, true]);
+    let new_call = (client.clone(), select(assorted_calls()), id_distance, is_lost).prop_map(
+        |(client, call, id_distance, is_lost)| Step::NewCall { client, call, id_distance, is_lost },
+    );
+    let duplicate = (client, 0_usize..3).prop_map(|(client, age)| Step::Duplicate { client, age });
+    prop_oneof![3 => new_call, 3 => duplicate, 1 => Just(Step::Crash)]
+}
+
+/// A call that a client has sent.
+struct SentCall {
+    /// The request ID, if IDs did not wrap around.
+    number: u32,
+    call: Call,
+}
+
+impl SentCall {
+    fn id(&self) -> u16 {
+        self.number as u16
+    }
+}
+
+/// A server that never crashes, and whose request IDs never wrap around.
+struct Model {
+    semantics: Semantics,
+    registry: Registry,
+    executions: u64,
+    table: BTreeMap<NodeId, LatestCall>,
+}
+
+/// The latest call that the model has executed for a client.
+struct LatestCall {
+    number: u32,
+    answer: Answer,
+}
+
+impl Model {
+    /// Returns the answer to a request, or `None` if the request is ignored.
+    fn request(&mut self, client: NodeId, sent: &SentCall) -> Option<Answer> {
+        if self.semantics == Semantics::AtMostOnce
+            && let Some(latest) = self.table.get(&client)
+        {
+            if sent.number == latest.number {
+                return Some(latest.answer.clone());
+            }
+            if sent.number < latest.number {
+                return None;
+            }
+        }
+
+        let answer = self.registry.execute(&sent.call);
+        self.executions += 1;
+        self.table.insert(client, LatestCall { number: sent.number, answer: answer.clone() });
+        Some(answer)
+    }
+
+    fn view(&self) -> View {
+        View::Server { registry: self.registry.clone(), carried_out: self.executions }
+    }
+}
+
+/// Compares the server with the [`Model`] in random runs. Their request IDs start at 0, in the middle of the range, or
+/// just before the wraparound.
+fn check_against_the_model(semantics: Semantics) {
+    let config = ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(128) };
+    let any_first_id = select(vec![0_u32, 32_767, 40_000, 65_534]);
+    let any_steps = proptest::collection::vec(any_step(), 1..30);
+    proptest!(config, |(first_id in any_first_id, steps in any_steps)| {
+        compare_with_the_model(semantics, first_id, &steps);
+    });
+}
+
+fn compare_with_the_model(semantics: Semantics, first_id: u32, steps: &[Step]) {
+    let mut server = server(semantics);
+    let mut model = Model { semantics, registry: Registry::default(), executions: 0, table: BTreeMap::new() };
+    let mut histories: BTreeMap<NodeId, Vec<SentCall>> = BTreeMap::new();
+
+    for step in steps {
+        match step.clone() {
+            Step::NewCall { client, call, id_distance, is_lost } => {
+                let history = histories.entry(client).or_default();
+                let number = match history.last() {
+                    Some(previous) => previous.number + u32::from(id_distance),
+                    None => first_id,
+                };
+                let sent = SentCall { number, call };
+                if !is_lost {
+                    deliver_to_both(&mut server, &mut model, client, &sent);
+                }
+                history.push(sent);
+            }
+            Step::Duplicate { client, age } => {
+                if let Some(sent) = histories.entry(client).or_default().iter().nth_back(age) {
+                    deliver_to_both(&mut server, &mut model, client, sent);
+                }
+            }
+            Step::Crash => {
+                let sent = server.crash_and_restart(DiskOutcome::LoseUnsynced);
+                expect("the server sends nothing while it recovers", vec![], outgoing(sent));
+            }
+        }
+        let rule =
+            format_args!("{semantics:?}: the state reflects exactly the calls to execute (after {step:?})");
+        expect(rule, model.view(), server.process().view());
+    }
+}
+
+/// Delivers a request to the server and to the model, and compares their replies.
+fn deliver_to_both(server: &mut Solo<Node>, model: &mut Model, client: NodeId, sent: &SentCall) {
+    let id = sent.id();
+    let executions_before = model.executions;
+    let mut expected = Vec::new();
+    if let Some(answer) = model.request(client, sent) {
+        expected.push(Outgoing { to: client, message: reply(id, answer) });
+    }
+
+    let replies = server.receive(client, request(id, sent.call.to_bytes()));
+
+    let context = format!("{:?}, request #{id} of {client:?}: {:?}", model.semantics, sent.call);
+    let durability = durability(&replies);
+    let rule = format_args!("the server replies as the table in the comment of `request` shows ({context})");
+    expect(rule, expected, outgoing(replies));
+    if model.executions > executions_before {
+        expect(
+            format_args!("the server syncs its log before it replies ({context})"),
+            vec![AFTER_SYNC],
+            durability,
+        );
+    }
 }
 
 /// Starts a client on its own, with the test acting as its server. Also returns the messages that the client
@@ -288,13 +559,90 @@ fn part_d_a_client_asks_until_it_is_answered_and_no_longer() {
     expect("the last reply triggers no request", vec![], ids(&done));
     let timer = client.fire_next_timer().map(|(timer, _)| timer);
     expect("no timer is pending after the last reply", None, timer);
-    check_that_a_malformed_answer_completes_its_call();
+
+    check_that_a_malformed_answer_completes_its_call(vec![9]);
+    check_that_a_malformed_answer_completes_its_call(vec![]);
+    check_that_every_call_is_handled_like_the_first();
 }
 
-fn check_that_a_malformed_answer_completes_its_call() {
+/// The server of a client that [`client_with_calls`] starts.
+const OTHER_SERVER: NodeId = NodeId(7);
+
+/// Like [`client`], but with the given calls, whose request IDs follow `last_id`.
+fn client_with_calls(calls: Vec<Call>, last_id: u16) -> (Solo<Node>, Vec<Sent<Message>>) {
+    Solo::start(CLIENT, move || {
+        Node::Client(Client::new(OTHER_SERVER, calls.clone(), TIMEOUT, RequestId(last_id)))
+    })
+}
+
+/// Returns the one message that a client of [`OTHER_SERVER`] sends for a call.
+fn transmission_of(id: u16, call: &Call) -> Vec<Outgoing> {
+    vec![Outgoing { to: OTHER_SERVER, message: request(id, call.to_bytes()) }]
+}
+
+/// Checks that neither a valid nor a malformed reply with `id` has any effect.
+fn expect_ignored(client: &mut Solo<Node>, id: u16) {
+    // Time passes, so that a timer that is set again has another delay.
+    client.advance(Duration::from_millis(1));
+    client.take_outputs();
+    let view = client.process().view();
+    let delays: Vec<Duration> = client.timers().map(|(_, delay)| delay).collect();
+
+    for answer in [Answer::Done.to_bytes(), vec![9]] {
+        let rule = format!("a reply to #{id}, which is not in flight, is ignored (answer {answer:?})");
+        let sent = client.receive(OTHER_SERVER, Message::Reply { id: RequestId(id), answer });
+
+        expect(format!("{rule}: it causes no output"), vec![], client.take_outputs());
+        expect(format!("{rule}: it causes no request"), vec![], outgoing(sent));
+        expect(format!("{rule}: the state stays the same"), &view, &client.process().view());
+        let delays_now: Vec<Duration> = client.timers().map(|(_, delay)| delay).collect();
+        expect(format!("{rule}: the timer keeps running"), &delays, &delays_now);
+    }
+}
+
+/// The client makes calls with every kind of answer, while its request IDs wrap around. Each call is retransmitted once,
+/// and each reply is duplicated.
+fn check_that_every_call_is_handled_like_the_first() {
+    let exchanges = [
+        (Call::Put { key: "k".into(), value: String::new() }, Answer::Done),
+        (Call::Get { key: "k".into() }, Answer::Value(Some(String::new()))),
+        (Call::Get { key: "k".into() }, Answer::Value(Some(String::new()))),
+        (Call::Get { key: "missing".into() }, Answer::Value(None)),
+        (Call::Get { key: "huge".into() }, Answer::Refused("too long".into())),
+        (Call::Append { key: "k".into(), text: "x".into() }, Answer::Length(1)),
+    ];
+    let calls: Vec<Call> = exchanges.iter().map(|(call, _)| call.clone()).collect();
+    let mut id = u16::MAX - 2;
+    let (mut client, mut sent) = client_with_calls(calls.clone(), id);
+
+    for (index, (call, answer)) in exchanges.into_iter().enumerate() {
+        id = id.wrapping_add(1);
+        let durability = durability(&sent);
+        expect("each call is sent with the next request ID", transmission_of(id, &call), outgoing(sent));
+        expect(format!("the client syncs request ID #{id} before it sends"), vec![AFTER_SYNC], durability);
+        let delays: Vec<Duration> = client.timers().map(|(_, delay)| delay).collect();
+        expect(format!("request #{id} sets one timer, to `self.timeout`"), vec![TIMEOUT], delays);
+        let again = client.fire_next_timer().map(|(_, sent)| outgoing(sent));
+        expect("a timeout retransmits the call in flight", Some(transmission_of(id, &call)), again);
+        expect_ignored(&mut client, id.wrapping_sub(1));
+        expect_ignored(&mut client, id.wrapping_add(1));
+
+        sent = client.receive(OTHER_SERVER, reply(id, answer.clone()));
+
+        let next = match calls.get(index + 1) {
+            Some(call) => Output::Called(call.clone()),
+            None => Output::Finished,
+        };
+        let rule = "the matching reply outputs its answer, and then starts the next call";
+        expect(rule, vec![Output::Answered(answer), next], client.take_outputs());
+    }
+    expect_ignored(&mut client, id);
+}
+
+fn check_that_a_malformed_answer_completes_its_call(answer: Vec<u8>) {
     let (mut client, _) = client(2);
     client.take_outputs();
-    client.receive(NodeId(0), Message::Reply { id: RequestId(1), answer: vec![9] });
+    client.receive(NodeId(0), Message::Reply { id: RequestId(1), answer });
     let outputs = client.take_outputs();
     let holds = matches!(outputs[..], [Output::Answered(Answer::Refused(_)), Output::Called(_)]);
     let rule = "an answer that cannot be unmarshaled is reported as Refused, and then the next call starts";
@@ -312,6 +660,27 @@ fn part_d_a_client_never_uses_a_number_twice() {
     client.crash_and_restart(DiskOutcome::LoseUnsynced);
     let after = client.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect("a call counts as begun on disk, so 3 crashes abandon all 3 calls", vec![], ids(&after));
+
+    check_that_every_call_is_stored();
+}
+
+/// The client crashes during its second, third and last call. Its request IDs differ from the number of calls begun.
+fn check_that_every_call_is_stored() {
+    let calls = ["a", "b", "c", "d"].map(|key| Call::Get { key: key.into() });
+    let (mut client, _) = client_with_calls(calls.to_vec(), u16::MAX - 1);
+    client.receive(OTHER_SERVER, reply(u16::MAX, Answer::Value(None)));
+
+    // The second call is in flight, and has the ID 0.
+    for (id, call) in [(1, &calls[2]), (2, &calls[3])] {
+        let sent = client.crash_and_restart(DiskOutcome::LoseUnsynced);
+        let rule = "after a crash, the client abandons its call, and sends the next with the next request ID";
+        expect(rule, transmission_of(id, call), outgoing(sent));
+        expect_ignored(&mut client, id - 1);
+    }
+
+    let sent = client.crash_and_restart(DiskOutcome::LoseUnsynced);
+    expect("after a crash during its last call, the client sends nothing", vec![], outgoing(sent));
+    expect_ignored(&mut client, 2);
 }
 
 /// Under the same loss and duplication, at-least-once semantics corrupts the registry and at-most-once does

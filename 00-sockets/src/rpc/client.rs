@@ -79,7 +79,8 @@ impl Client {
         // solution: end
     }
 
-    /// Handles a reply. Replies can be late or duplicated, so any `id` other than `self.open` is ignored.
+    /// Handles a reply. Replies can be late or duplicated, so any `id` other than `self.open` is ignored: it
+    /// causes no output and leaves the timer running. If no call is in flight, every reply is ignored.
     ///
     /// A matching reply completes the call: no call is in flight any longer, and [`Timer::Resend`] is
     /// canceled. The client outputs [`Output::Answered`] and then starts the next call. An answer that cannot

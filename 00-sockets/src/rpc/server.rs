@@ -62,6 +62,8 @@ impl Server {
     /// | `id` equals the entry's | reply with the stored answer |
     /// | otherwise | ignore the request |
     ///
+    /// A malformed call is answered like any other, with what `execute` returns.
+    ///
     /// A reply is one [`Message::Reply`] with the same `id`. An executed call must be appended to the log and
     /// synced *before* its reply is sent. The type of a log entry is up to you, but [`start`](Self::start)
     /// must read the same type; `(NodeId, RequestId, Vec<u8>)` works.

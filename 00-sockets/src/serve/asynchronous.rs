@@ -59,6 +59,9 @@ pub(crate) async fn attend(mut stream: TcpStream, peer: SocketAddr, house: House
 
 /// Answers each request once and in order with [`House::answer`], and reports [`Event::Answered`] for each.
 ///
+/// Every frame within the limit is a request, even an empty one. It is passed to [`House::answer`] once, and
+/// is reported as answered even if it needs no reply.
+///
 /// All pending replies must be written before the next read. This provides backpressure, and it ensures that
 /// a client that half-closes gets every reply. Every read and write must go through `with_timeout`.
 ///
@@ -66,7 +69,7 @@ pub(crate) async fn attend(mut stream: TcpStream, peer: SocketAddr, house: House
 /// |---|---|
 /// | EOF between frames | `Ok(())` |
 /// | EOF inside a frame | `Err(Ending::Gone(..))` |
-/// | a frame that is too long | `Err` with the result of `reject`, which takes the unsent replies |
+/// | a frame that is too long | `Err` with the result of `reject`, which takes the unsent replies and `idle_timeout` |
 /// | a timeout or an I/O error | the error from `with_timeout` |
 async fn session(stream: &mut TcpStream, peer: SocketAddr, house: &House) -> Result<(), Ending> {
     let idle_timeout = house.settings.patience;

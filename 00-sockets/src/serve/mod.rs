@@ -196,7 +196,7 @@ impl House {
 }
 
 /// Creates a TCP listener on `address`, which may be IPv4 or IPv6, with the given `backlog`: the limit on
-/// connections that are waiting to be accepted.
+/// connections that are waiting to be accepted. The listener is blocking, as a new socket is by default.
 ///
 /// The socket must have `SO_REUSEADDR` set before it is bound. Otherwise, connections of a previous server
 /// that are still in `TIME_WAIT` block the port for about a minute.

@@ -70,7 +70,7 @@ impl Connection {
     /// | flag | is set if |
     /// |---|---|
     /// | `IN` | the phase is `Open` and `unsent` is shorter than `MAX_UNSENT_BYTES`, or it is `Lingering` |
-    /// | `OUT` | `unsent` is not empty |
+    /// | `OUT` | `unsent` is not empty, in any phase |
     fn interest(&self) -> PollFlags {
         // solution: begin — Part B: choose the events to poll for
         let mut interest = PollFlags::empty();
@@ -127,9 +127,12 @@ impl Connection {
     /// Answers every complete request in the decoder, in order. It appends each reply from [`House::answer`]
     /// to `unsent`, and reports [`Event::Answered`]. It performs no I/O.
     ///
+    /// Every frame is a request, even an empty one. It is passed to [`House::answer`] once, however long
+    /// `unsent` is, and is reported as answered even if it needs no reply.
+    ///
     /// If a frame is too long, it appends a framed [`Reply::Malformed`] with the error's text, and stops
-    /// decoding. The phase becomes `Lingering`, with nothing discarded, `shut_down` false, and a deadline of
-    /// `house.settings.patience` from now.
+    /// decoding. The phase becomes `Lingering`, with that text as `why`, nothing discarded, `shut_down` false,
+    /// and a deadline of `house.settings.patience` from now.
     fn answer(&mut self, house: &House) {
         // solution: begin — Part B: answer every complete request
         loop {

@@ -38,6 +38,9 @@ fn configure(stream: &TcpStream, timeout: Duration) -> io::Result<()> {
 /// client that half-closes after its last request still gets every reply. Payloads are limited to
 /// `house.settings.longest_frame`.
 ///
+/// Every frame within that limit is a request, even an empty one. It is passed to [`House::answer`] once, and
+/// is reported as answered even if it needs no reply.
+///
 /// # Errors
 /// Returns any error from reading or writing. Before it returns `TooLong`, it sends the client a framed
 /// [`Reply::Malformed`] with that error's text.

@@ -5,11 +5,11 @@
 mod sessions;
 
 use sessions::Sessions;
-use simnet::rule::{expect_ok, expect_that};
+use simnet::rule::{expect, expect_ok, expect_that};
 use socket2::{Domain, Socket, Type};
 use sockets::frame;
 use sockets::message::{Reply, Request};
-use sockets::serve::{Ending, Event, House, Model, Observer, Running, Settings};
+use sockets::serve::{Ending, Event, House, Model, Observer, Running, Service, Settings};
 use sockets::stream::{StreamError, read_frame};
 use std::cell::Cell;
 use std::io::{self, ErrorKind, Read, Write};
@@ -23,6 +23,9 @@ pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The size of a deliberately small socket buffer. The OS may double it.
 pub const SMALL_BUFFER_BYTES: usize = 16 * 1024;
+
+/// The limit on the payload of a factorial server's reply.
+const MAX_REPLY_BYTES: usize = 1024;
 
 /// Fails the test with `rule`, because `waiter` has waited in vain for `awaited`.
 #[track_caller]
@@ -156,6 +159,38 @@ impl TestServer {
         Self::of(server, events, model)
     }
 
+    /// Starts a server that computes its replies with `service`, and returns it with its first client. Both have small
+    /// socket buffers. The server starts only after `prepare`, so its first read finds all that `prepare` has sent.
+    pub fn start_with_service(
+        model: Model,
+        settings: Settings,
+        service: Service,
+        prepare: impl FnOnce(&mut Peer),
+    ) -> (Self, Peer) {
+        let listener = listen_with_small_buffers();
+        let mut peer = Self::peer_with_small_buffers(model, listener.local_addr().unwrap());
+        prepare(&mut peer);
+
+        let (observer, events) = observer();
+        let mut house = House::new(settings, observer);
+        house.service = service;
+        (Self::of(Running::on(listener, model, house), events, model), peer)
+    }
+
+    /// Fails with `rule` unless the next event, apart from `Event::Accepted`, is `Event::Answered` for `peer`.
+    #[track_caller]
+    pub fn expect_answered(&self, rule: &str, peer: SocketAddr) {
+        loop {
+            match self.events.next(Some(peer)) {
+                Ok(Event::Accepted(_)) => {}
+                Err(RecvTimeoutError::Timeout) => {
+                    timed_out(rule, "the test", TEST_TIMEOUT, "an `Answered` event")
+                }
+                event => return expect(rule, Ok(Event::Answered(peer)), event),
+            }
+        }
+    }
+
     /// Returns the number of `Event::Answered` that [`TestServer::next`] and [`TestServer::ending`] have skipped.
     pub fn answered(&self) -> usize {
         self.answered.get()
@@ -217,11 +252,15 @@ impl TestServer {
     /// Connects a client with small socket buffers. They are set before connecting, because a sender that has
     /// seen a large window waits for half of it to open, which a small buffer never allows.
     pub fn connect_with_small_buffers(&self) -> Peer {
+        Self::peer_with_small_buffers(self.model, self.address)
+    }
+
+    fn peer_with_small_buffers(model: Model, server: SocketAddr) -> Peer {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         socket.set_recv_buffer_size(SMALL_BUFFER_BYTES).unwrap();
         socket.set_send_buffer_size(SMALL_BUFFER_BYTES).unwrap();
-        socket.connect(&self.address.into()).expect("the server listens");
-        Self::peer(self.model, socket.into())
+        socket.connect(&server.into()).expect("the server listens");
+        Self::peer(model, socket.into())
     }
 
     fn peer(model: Model, stream: TcpStream) -> Peer {
@@ -260,24 +299,57 @@ impl Peer {
     pub fn reply(&mut self) -> Option<Reply> {
         next_reply(self.model, &mut self.stream)
     }
+
+    /// Fails with `rule` unless the next frame holds `expected`, which may be long.
+    #[track_caller]
+    pub fn expect_payload(&mut self, rule: &str, expected: &[u8]) {
+        let payload = next_payload(rule, self.model, &mut self.stream, expected.len().max(MAX_REPLY_BYTES));
+        let got = match &payload {
+            Some(payload) => describe_payload(payload),
+            None => "EOF".to_string(),
+        };
+        let holds = payload.as_deref() == Some(expected);
+        expect_that(rule, &describe_payload(expected), holds, format_args!("{got}"));
+    }
+}
+
+fn describe_payload(payload: &[u8]) -> String {
+    const SHOWN_BYTES: usize = 8;
+    if payload.len() <= SHOWN_BYTES {
+        return format!("the payload {payload:?}");
+    }
+    let start = &payload[..SHOWN_BYTES];
+    let end = &payload[payload.len() - SHOWN_BYTES..];
+    format!("a payload of {} bytes, from {start:?} to {end:?}", payload.len())
 }
 
 /// Reads the next reply of a `model` server from `stream`, or returns `None` at EOF.
 #[track_caller]
 pub fn next_reply(model: Model, stream: &mut impl Read) -> Option<Reply> {
     let rule = "the server answers each request, and closes cleanly";
-    let frame = read_frame(stream, 1024);
+    let payload = next_payload(rule, model, stream, MAX_REPLY_BYTES)?;
+    Some(expect_ok("each frame from the server holds a reply", "a valid reply", Reply::from_bytes(&payload)))
+}
+
+/// Reads the next frame, or returns `None` at EOF. Fails with `rule` after a timeout or an error.
+#[track_caller]
+fn next_payload(rule: &str, model: Model, stream: &mut impl Read, limit: usize) -> Option<Vec<u8>> {
+    let frame = read_frame(stream, limit);
     if matches!(&frame, Err(StreamError::Io(error)) if is_timeout(error)) {
         let awaited = format!("the `{model}` server to send a complete reply or close the connection");
         timed_out(rule, "the test's client", TEST_TIMEOUT, &awaited);
     }
-    let payload = expect_ok(rule, "a complete frame or EOF", frame.map_err(|error| error.to_string()))?;
-    Some(expect_ok("each frame from the server holds a reply", "a valid reply", Reply::from_bytes(&payload)))
+    expect_ok(rule, "a complete frame or EOF", frame.map_err(|error| error.to_string()))
 }
 
 /// Returns the framed request for `number`!.
 pub fn request(number: u64) -> Vec<u8> {
+    framed(&Request { number }.to_bytes())
+}
+
+/// Returns the frame that holds `payload`.
+pub fn framed(payload: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
-    frame::encode(&Request { number }.to_bytes(), &mut bytes);
+    frame::encode(payload, &mut bytes);
     bytes
 }

@@ -40,9 +40,11 @@ impl Receiver {
     /// Returns the body of the next message from any sender, and grants credit.
     ///
     /// - Calling `recv` marks the previously returned message as consumed. Its sender must get 1 credit
-    ///   before this call waits for the next message.
+    ///   before this call waits for the next message. It gets that credit once, even if the call is dropped
+    ///   while it waits.
     /// - An [`Envelope`] with an empty body is a new sender's request for credit. It is answered with the
-    ///   whole window, and is not returned.
+    ///   whole window, and is not returned. An empty body has no frames, so a body of one empty frame is a
+    ///   message.
     /// - A message that is not a valid envelope is ignored.
     ///
     /// # Errors

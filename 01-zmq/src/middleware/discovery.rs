@@ -137,7 +137,7 @@ impl Discovery {
     ///
     /// # Errors
     /// Returns a one-line reason for the first of these conflicts. Operators and tests rely on the quoted
-    /// text.
+    /// text. If the name conflicts with one participant and the endpoint with another, either reason will do.
     ///
     /// 1. A participant of any role has the same name: "NAME is taken", and the flag `-n`.
     /// 2. A participant has the same endpoint: the endpoint. Subscribers have none, so they never conflict.

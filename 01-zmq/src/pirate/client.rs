@@ -73,7 +73,9 @@ impl Client {
     /// - A try that fails early still waits out its timeout, so that a restarting server has time to come
     ///   back.
     /// - `observe` gets [`Event::Asked`] after a try is sent, and [`Event::Silent`] if a try gets no reply. A
-    ///   stale or malformed reply ends the try with [`Event::Ignored`].
+    ///   try that cannot connect is therefore `Silent` without being `Asked`.
+    /// - A stale or malformed reply ends the try with [`Event::Ignored`] instead of `Silent`. The next try may
+    ///   then start at once.
     ///
     /// # Errors
     /// Returns [`GaveUp::Tries`] after the last try has failed.

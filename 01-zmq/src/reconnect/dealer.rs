@@ -71,7 +71,8 @@ impl Dealer {
     ///
     /// After a disconnection, returns the messages that had already arrived, and then [`Arrival::Lost`] once.
     /// The next call waits without a timeout until it has reconnected, and returns [`Arrival::Back`]. A
-    /// disconnection shows up only as [`SocketEvent::Disconnected`]; receive errors are ignored.
+    /// disconnection shows up only as [`SocketEvent::Disconnected`]; receive errors are ignored. Every
+    /// disconnection is reported, even one that has already made [`Dealer::send`] fail.
     pub async fn recv(&mut self) -> Arrival {
         // solution: begin — Part D: detect a disconnection and reconnect
         loop {

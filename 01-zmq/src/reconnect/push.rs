@@ -46,7 +46,7 @@ impl Push {
     ///
     /// # Errors
     /// Returns [`EndpointError::Unreachable`] if reconnecting takes longer than `self.patience`. The message
-    /// was then not sent.
+    /// was then not sent, and the attempt does not count as a reconnect.
     pub async fn send(&mut self, frames: &Frames) -> Result<(), EndpointError> {
         // solution: begin — Part E: reconnect before sending
         loop {

@@ -18,6 +18,8 @@ impl Poller {
     /// If several sockets are ready, the first one after the socket that was served last is chosen, wrapping
     /// around. The first call starts at index 0. The other sockets keep their messages.
     ///
+    /// A socket that returns an error counts as served. A call that is dropped while it waits serves no socket.
+    ///
     /// # Panics
     /// If `sockets` is empty.
     pub async fn poll<S: SocketRecv>(&mut self, sockets: &mut [S]) -> (usize, ZmqResult<ZmqMessage>) {

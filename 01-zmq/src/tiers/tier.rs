@@ -67,7 +67,7 @@ impl Tier {
     ///
     /// The body must be exactly one frame, `TEXT`, which becomes `NAME->TEXT`. The return addresses stay
     /// unchanged. The last tier returns [`Step::Reply`], and any other returns [`Step::Forward`] to the next
-    /// server in round-robin order.
+    /// server in round-robin order. `TEXT` may be any bytes, or empty.
     ///
     /// Returns [`Step::Refuse`], with the frames from [`refusal`], if the body is malformed or no server is
     /// available. A malformed request must not advance the round-robin order.

@@ -4,6 +4,7 @@ mod background;
 
 use background::{TIMEOUT, with_timeout};
 use futures_util::{Stream, StreamExt};
+use simnet::random::{Purpose, Random};
 use simnet::rule::{expect, expect_that};
 use std::io::Write;
 use std::net::TcpStream;
@@ -93,6 +94,99 @@ fn part_a_an_end_that_is_told_twice_is_one_end() {
     }
     let rule = "the duplicate of an early disconnection does not close the peer's next connection";
     expect(rule, vec![Event::Accepted(Connection(4), address(4))], ledger.record(accepted(4, "b")));
+
+    for seed in 0..50 {
+        check_random_events(seed);
+    }
+}
+
+/// What the ledger must remember about one identity.
+#[derive(Clone, Copy, Debug)]
+enum Peer {
+    Unknown,
+    DisconnectedEarly,
+    /// The peer's connection has this number, which is also its port.
+    Open(u16),
+    Closed,
+}
+
+impl Peer {
+    /// Applies the report of connection `number`, and returns the events that the ledger must return for it.
+    fn connect(&mut self, number: u16, event: fn(Connection, String) -> Event) -> Vec<Event> {
+        let begun = event(Connection(number.into()), address(number));
+        let (next, events) = match *self {
+            Peer::Unknown | Peer::Closed => (Peer::Open(number), vec![begun]),
+            Peer::DisconnectedEarly => (Peer::Closed, vec![begun, disconnected(number)]),
+            Peer::Open(old) => (Peer::Open(number), vec![disconnected(old), begun]),
+        };
+        *self = next;
+        events
+    }
+
+    /// Applies the report of a disconnection, and returns the events that the ledger must return for it.
+    fn disconnect(&mut self) -> Vec<Event> {
+        let (next, events) = match *self {
+            Peer::Unknown | Peer::DisconnectedEarly => (Peer::DisconnectedEarly, vec![]),
+            Peer::Open(number) => (Peer::Closed, vec![disconnected(number)]),
+            Peer::Closed => (Peer::Closed, vec![]),
+        };
+        *self = next;
+        events
+    }
+}
+
+fn disconnected(number: u16) -> Event {
+    Event::Disconnected(Connection(number.into()), address(number))
+}
+
+/// Three peers connect and disconnect at random. A socket reports each disconnection at most twice.
+fn check_random_events(seed: u64) {
+    let mut random = Random::new(seed, Purpose::Workload);
+    let mut ledger = Ledger::default();
+    let mut peers = [Peer::Unknown; 3];
+    let mut disconnection_reports = [0; 3];
+    let mut connections = 0;
+    let mut history = Vec::new();
+
+    for _ in 0..20 {
+        let index = *random.pick(&[0, 1, 2]);
+        let name = ["a", "b", "c"][index];
+        let is_disconnection = disconnection_reports[index] < 2 && *random.pick(&[false, true]);
+        let (event, expected) = if is_disconnection {
+            disconnection_reports[index] += 1;
+            history.push(format!("Disconnected({name})"));
+            (lost(name), peers[index].disconnect())
+        } else {
+            // An early disconnection was a report for this very connection.
+            if !matches!(peers[index], Peer::DisconnectedEarly) {
+                disconnection_reports[index] = 0;
+            }
+            connections += 1;
+            if name == "c" {
+                history.push(format!("Connected({name})"));
+                (
+                    SocketEvent::Connected(at(connections), id(name)),
+                    peers[index].connect(connections, Event::Connected),
+                )
+            } else {
+                history.push(format!("Accepted({name})"));
+                (accepted(connections, name), peers[index].connect(connections, Event::Accepted))
+            }
+        };
+
+        let after = format!("after the raw events {}", history.join(", "));
+        expect(
+            format!("each connection begins once and ends once ({after})"),
+            expected,
+            ledger.record(event),
+        );
+        let open = peers.iter().filter(|peer| matches!(peer, Peer::Open(_))).count();
+        expect(
+            format!("`connected` returns the number of open connections ({after})"),
+            open,
+            ledger.connected(),
+        );
+    }
 }
 
 /// An identity has at most one open connection.

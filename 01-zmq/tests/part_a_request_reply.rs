@@ -6,6 +6,7 @@ mod raw;
 mod stepped_clock;
 
 use background::{TIMEOUT, expect_success, spawn_background, with_timeout};
+use futures_util::future::join;
 use raw::Raw;
 use simnet::rule::{expect, expect_that};
 use std::time::Duration;
@@ -75,7 +76,19 @@ async fn expect_world(rule: &str, socket: &mut ReqSocket) {
 #[test]
 fn part_a_hello_is_answered_by_world_and_all_else_by_a_reason() {
     expect("`Hello` is answered with `World`", "World", answer(&[b"Hello"]).as_str());
-    for wrong in [&[&b"hello"[..]][..], &[b"Hello", b"Hello"], &[b""], &[b"Hello\xff"], &[]] {
+    let wrong_requests: [&[&[u8]]; 10] = [
+        &[b"hello"],
+        &[b"Hell"],
+        &[b"Hello\n"],
+        &[b"Hello\xff"],
+        &[b""],
+        &[],
+        &[b"Hello", b"Hello"],
+        &[b"Hello", b""],
+        &[b"", b"Hello"],
+        &[b"Hel", b"lo"],
+    ];
+    for wrong in wrong_requests {
         let reply = answer(wrong);
         let holds = reply.starts_with("error: ")
             && reply.contains(" request ")
@@ -87,6 +100,10 @@ fn part_a_hello_is_answered_by_world_and_all_else_by_a_reason() {
             reply,
         );
     }
+
+    let reply = answer(&[b"Hullo"]);
+    let rule = "an error reply describes the request with `shown`";
+    expect_that(rule, "a reply that contains `Hullo`", reply.contains("`Hullo`"), reply);
 }
 
 /// Sends ten requests over TCP, and ten over a Unix socket.
@@ -116,7 +133,7 @@ async fn part_a_a_bad_request_is_answered_and_the_next_one_served() {
     let mut client = client(&server.at).await;
     let mut parts = ZmqMessage::from("Hello");
     parts.push_back("Hello".into());
-    for wrong in [ZmqMessage::from("Hullo"), parts] {
+    for wrong in [ZmqMessage::from("Hullo"), ZmqMessage::from(""), parts] {
         let reply = send_request(&mut client, wrong).await;
         expect_that(
             "a malformed request gets an error reply",
@@ -228,6 +245,45 @@ async fn part_a_a_reply_that_is_none_is_not_taken_for_one() {
         expect_that(rule, &format!("{expected:?}"), holds, got);
     }
     drop(answering.await);
+
+    check_that_every_frame_of_the_reply_counts().await;
+    check_that_a_closed_connection_is_reported().await;
+}
+
+/// The server replies with `World` and a second frame.
+async fn check_that_every_frame_of_the_reply_counts() {
+    let mut server = RepSocket::new();
+    let at = bind(&mut server, "tcp://127.0.0.1:0").await.unwrap();
+    let mut client = client(&at).await;
+    let answering = async {
+        server.recv().await.expect("a request");
+        let mut reply = ZmqMessage::from("World");
+        reply.push_back("and more".into());
+        server.send(reply).await.expect("a client");
+    };
+
+    let rule = "the client passes all frames of the reply to `check`";
+    let exchange = join(ask(&mut client, TIMEOUT), answering);
+    let (got, ()) = with_timeout(rule, "the test", "`ask` to send a request and return", exchange).await;
+
+    let holds = matches!(got, Err(HelloError::NoReply(NoReply::Malformed(_))));
+    expect_that(rule, "NoReply(Malformed(…)) for a reply of 2 frames", holds, got);
+}
+
+/// The server reads the request, and closes the connection without a reply.
+async fn check_that_a_closed_connection_is_reported() {
+    let (listener, at) = raw::listen().await;
+    let crashing = async {
+        let mut server = Raw::accept(&listener).await;
+        server.handshake("REP").await;
+        server.recv().await;
+    };
+    let asking = async { ask(&mut client(&at).await, TIMEOUT).await };
+
+    let rule = "a failure to receive is reported as `Broken`";
+    let (got, ()) = with_timeout(rule, "the test", "`ask` to return", join(asking, crashing)).await;
+
+    expect_that(rule, "Broken(…)", matches!(got, Err(HelloError::Broken(_))), got);
 }
 
 /// Shows a difference from libzmq: without a peer, a REQ fails immediately instead of blocking.

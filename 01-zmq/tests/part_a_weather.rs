@@ -2,11 +2,13 @@
 
 mod background;
 mod ipc;
+mod raw;
 mod readable;
 mod stepped_clock;
 
 use background::{TIMEOUT, expect_success, spawn_background, with_timeout};
 use futures_util::future::join;
+use raw::Raw;
 use readable::{expect, show};
 use simnet::rule::expect_that;
 use std::time::Duration;
@@ -34,15 +36,35 @@ fn mean(values: &[i32]) -> Average {
 /// A report is three integers in their valid ranges, and any other text is rejected.
 #[test]
 fn part_a_a_report_is_three_numbers() {
-    for (zip, temperature, humidity) in [(1, -80, 10), (10_001, 0, 0), (99_999, 134, 100)] {
+    for (zip, temperature, humidity) in
+        [(1, -80, 10), (10_001, 0, 0), (99_999, 134, 100), (7, -1000, 1), (7, 100_000, 1)]
+    {
         let report = Report { zip, temperature, humidity };
         let text = format!("{zip} {temperature} {humidity}");
         expect("a report is formatted as `zip temperature humidity`", text.clone(), report.to_string());
         expect("parsing a formatted report returns the same report", Ok(report), text.parse());
     }
-    for wrong in
-        ["", "1 2", "1 2 3 4", "1  2 3", "0 1 1", "100000 1 1", "1 1 101", "1 1 -1", "a 1 1", "1 2 3\n"]
-    {
+    for wrong in [
+        "",
+        "1 2",
+        "1 2 3 4",
+        "1  2 3",
+        "0 1 1",
+        "100000 1 1",
+        "1 1 101",
+        "1 1 -1",
+        "a 1 1",
+        "1 2 3\n",
+        " 1 2 3",
+        "1 2 3 ",
+        "1\t2 3",
+        "1  3",
+        "1 warm 3",
+        "1 2.5 3",
+        "1 2 x",
+        "-1 2 3",
+        "1 2 256",
+    ] {
         let got = wrong.parse::<Report>();
         expect_that(format!("{wrong:?} is not a valid report"), "an error", got.is_err(), got);
     }
@@ -54,6 +76,10 @@ fn part_a_an_average_is_exact_to_the_tenth() {
     for (values, expected) in [
         (&[][..], "none"),
         (&[7], "7.0"),
+        (&[0], "0.0"),
+        (&[-3, 3], "0.0"),
+        (&[1, 1, 1, 2], "1.3"),
+        (&[-1, -1, -1, -2], "-1.3"),
         (&[1, 2], "1.5"),
         (&[1, 1, 2], "1.3"),
         (&[1, 2, 2], "1.7"),
@@ -69,12 +95,22 @@ fn part_a_an_average_is_exact_to_the_tenth() {
     expect("a tie is rounded away from zero", "0.1", mean(&twenty).to_string().as_str());
     let twenty: Vec<i32> = twenty.iter().map(|value| -value).collect();
     expect("a tie is rounded away from zero", "-0.1", mean(&twenty).to_string().as_str());
+
+    // The mean of 20 values is a multiple of 0.05, so every odd sum is a tie.
+    for sum in -100..=100_i32 {
+        let mut values = [0; 20];
+        values[0] = sum;
+        let tenths = (sum + sum.signum()) / 2;
+        let rule =
+            format!("the mean of 20 values whose sum is {sum} is rounded to the nearest tenth (in tenths)");
+        expect(rule, Some(i64::from(tenths)), mean(&values).tenths());
+    }
 }
 
 /// A subscription survives encoding and decoding, and malformed ones are rejected.
 #[test]
 fn part_a_a_subscription_is_a_byte_and_a_topic() {
-    for topic in [&b""[..], b"10001", b"\xff\0"] {
+    for topic in [&b""[..], b"10001", b"\xff\0", b"\x01\x01", b"\0\0", b" a "] {
         for subscription in [Subscription::Begin(topic.to_vec()), Subscription::End(topic.to_vec())] {
             let bytes = subscription.to_bytes();
             expect(
@@ -84,7 +120,16 @@ fn part_a_a_subscription_is_a_byte_and_a_topic() {
             );
         }
     }
-    for wrong in [&[][..], &[&b""[..]], &[b"\x0210001"], &[b"\x01a", b"b"]] {
+    for wrong in [
+        &[][..],
+        &[&b""[..]],
+        &[b"\x0210001"],
+        &[b"110001"],
+        &[b"\x01a", b"b"],
+        &[b"\0a", b"b"],
+        &[b"\x01a", b""],
+        &[b"", b"\x01a"],
+    ] {
         let got = Subscription::from_frames(wrong);
         expect_that(
             format!("the frames {} are not a valid subscription", show(&wrong)),
@@ -118,14 +163,34 @@ impl Publisher {
         Publisher { at, events, task: spawn_background(publishing) }
     }
 
+    /// Returns the next event, which the message `cause` should produce.
+    async fn next_including_errors(&mut self, cause: &str) -> Heard {
+        let rule = "the publisher reports everything that it receives";
+        let awaited = format!("the publisher to receive {cause} and pass it to `observe`");
+        let receiving = async { self.events.recv().await.ok_or("`publish` has returned") };
+        expect_success(rule, "the test", &awaited, receiving).await
+    }
+
+    /// Connects a peer that sends a malformed message and then a PING, which makes the socket's `recv` fail.
+    async fn expect_reports_of_a_faulty_peer(&mut self) {
+        let mut peer = Raw::connect(&self.at).await;
+        peer.handshake("SUB").await;
+
+        peer.send(&[b"\x02junk"]).await;
+        let event = self.next("a malformed message").await;
+        let holds = matches!(event, Heard::Malformed(_));
+        expect_that("a malformed message is reported", "Malformed(…)", holds, event);
+
+        peer.ping().await;
+        let event = self.next_including_errors("an error").await;
+        expect_that("a receive error is reported", "Broken(…)", matches!(event, Heard::Broken(_)), event);
+    }
+
     /// Returns the next event, which the message `cause` should produce. Skips `Broken`: a subscriber that
     /// disconnects with unread reports causes one.
     async fn next(&mut self, cause: &str) -> Heard {
-        let rule = "the publisher reports each subscription";
-        let awaited = format!("the publisher to receive {cause} and pass it to `observe`");
         loop {
-            let receiving = async { self.events.recv().await.ok_or("`publish` has returned") };
-            match expect_success(rule, "the test", &awaited, receiving).await {
+            match self.next_including_errors(cause).await {
                 Heard::Broken(_) => {}
                 event => return event,
             }
@@ -191,6 +256,8 @@ async fn part_a_nothing_is_published_before_the_subscribers_are_there() {
     // An unsubscription must not count as a subscription.
     early.unsubscribe("nothing").await.unwrap();
     publisher.next("an unsubscription").await;
+    // Neither must a malformed message or an error.
+    publisher.expect_reports_of_a_faulty_peer().await;
     let mut late = SubSocket::new();
     connect(&mut late, &publisher.at, TIMEOUT).await.unwrap();
     late.subscribe("").await.unwrap();
@@ -210,6 +277,7 @@ async fn part_a_nothing_is_published_before_the_subscribers_are_there() {
 #[tokio::test]
 async fn part_a_a_publisher_publishes_on_whoever_comes_and_goes() {
     let mut publisher = Publisher::start("tcp://127.0.0.1:0", 7, pace(0)).await;
+    publisher.expect_reports_of_a_faulty_peer().await;
     for round in 0..5 {
         let mut gone = SubSocket::new();
         connect(&mut gone, &publisher.at, TIMEOUT).await.unwrap();
@@ -232,7 +300,29 @@ async fn part_a_a_publisher_publishes_on_whoever_comes_and_goes() {
         publisher.next("the unsubscription that `average` must send").await;
     }
     drop(publisher);
+    check_that_a_subscription_costs_no_report().await;
     check_that_publishing_ends_with_the_reports().await;
+}
+
+/// After each report, the subscriber changes a subscription, which arrives during the publisher's pause.
+async fn check_that_a_subscription_costs_no_report() {
+    let pace = Pace { every: Duration::from_millis(10), subscribers: 1 };
+    let publisher = Publisher::start("tcp://127.0.0.1:0", 7, pace).await;
+    let mut subscriber = SubSocket::new();
+    connect(&mut subscriber, &publisher.at, TIMEOUT).await.unwrap();
+    subscriber.subscribe("").await.unwrap();
+
+    let rule =
+        "every report is published, even if a subscription or an unsubscription arrives during its pause";
+    for (number, report) in Stations::new(7).take(6).enumerate() {
+        let message = expect_success(rule, "the subscriber", "the next report", subscriber.recv()).await;
+        expect(rule, report.to_string(), String::try_from(message).unwrap());
+        if number.is_multiple_of(2) {
+            subscriber.subscribe("other").await.unwrap();
+        } else {
+            subscriber.unsubscribe("other").await.unwrap();
+        }
+    }
 }
 
 /// Publishes 3 reports without a subscriber. The paused clock skips the pauses.
@@ -275,6 +365,11 @@ async fn part_a_a_subscriber_asks_for_its_prefix_and_no_more() {
     let averaging = expect_success("three reports are averaged", "the test", awaited, averaging);
     let ((), got) = join(publishing, averaging).await;
     expect("exactly the first `samples` reports are averaged", mean(&[10, 20, 60]), got);
+
+    let rule = "an average of 0 reports needs no report";
+    let averaging = average(&mut socket, "2", 0, Duration::from_secs(1));
+    let got = expect_success(rule, "the test", "`average` to return an empty average", averaging).await;
+    expect(rule, mean(&[]), got);
 }
 
 /// A timeout and a malformed report cause different errors.
@@ -285,26 +380,39 @@ async fn part_a_no_report_and_what_is_none_are_told_apart() {
     let mut socket = SubSocket::new();
     connect(&mut socket, &at, TIMEOUT).await.unwrap();
     let awaited = "`average` to return an error after its timeout of 30ms";
-    let averaging = average(&mut socket, "1", 10, Duration::from_millis(30));
+    let timeout = Duration::from_millis(30);
+    let averaging = average(&mut socket, "1", 10, timeout);
     let got = with_timeout("every wait has a timeout", "the test", awaited, averaging).await;
-    let holds = matches!(&got, Err(WeatherError::Silent(..)));
-    expect_that("a silent publisher causes a timeout error", "Silent", holds, got);
+    let holds = matches!(&got, Err(WeatherError::Silent(prefix, reported, 0)) if prefix == "1" && *reported == timeout);
+    expect_that("a silent publisher causes a timeout error", "Silent(\"1\", 30ms, 0)", holds, got);
 
-    let publishing = async {
-        let rule = "the subscriber sends a subscription";
-        for call in ["first", "second"] {
-            let awaited = format!("a subscription from the {call} call of `average`");
-            expect_success(rule, "the test's publisher", &awaited, publisher.recv()).await;
-        }
-        publisher.send(ZmqMessage::from("10001 warm 50")).await.unwrap();
-    };
-    let rule = "a malformed report causes an error";
-    let awaited = "`average` to return an error for the report `10001 warm 50`";
-    let averaging = with_timeout(rule, "the test", awaited, average(&mut socket, "1", 10, TIMEOUT));
-    let ((), got) = join(publishing, averaging).await;
-    let holds = matches!(&got, Err(WeatherError::NoReport(_)));
-    expect_that(rule, "NoReport", holds, got);
+    let mut two_frames = ZmqMessage::from("10001 20 50");
+    two_frames.push_back("and more".into());
+    check_that_a_malformed_report_is_an_error(ZmqMessage::from("10001 warm 50")).await;
+    check_that_a_malformed_report_is_an_error(two_frames).await;
     check_that_each_report_has_its_own_timeout().await;
+}
+
+/// The publisher sends a valid report, `malformed`, and another valid report.
+async fn check_that_a_malformed_report_is_an_error(malformed: ZmqMessage) {
+    let mut publisher = XPubSocket::new();
+    let at = bind(&mut publisher, "tcp://127.0.0.1:0").await.unwrap();
+    let mut socket = SubSocket::new();
+    connect(&mut socket, &at, TIMEOUT).await.unwrap();
+    let rule = format!("a message that `read` rejects causes an error ({malformed:?})");
+    let publishing = async {
+        expect_success(&rule, "the test's publisher", "a subscription from `average`", publisher.recv())
+            .await;
+        for message in [ZmqMessage::from("10001 10 50"), malformed, ZmqMessage::from("10001 30 50")] {
+            publisher.send(message).await.unwrap();
+        }
+    };
+
+    let averaging =
+        with_timeout(&rule, "the test", "`average` to return", average(&mut socket, "1", 2, TIMEOUT));
+    let ((), got) = join(publishing, averaging).await;
+
+    expect_that(&rule, "NoReport", matches!(got, Err(WeatherError::NoReport(_))), got);
 }
 
 /// The publisher sends 3 of 10 reports, at intervals of 2/5 of the timeout, so that none arrives at a deadline.

@@ -2,11 +2,14 @@
 
 mod background;
 mod ipc;
+mod raw;
 mod readable;
 
 use background::{TIMEOUT, expect_success, spawn_background, with_timeout};
+use raw::Raw;
 use readable::{expect, show};
 use simnet::local::zmtp::handshake;
+use simnet::random::{Purpose, Random};
 use simnet::rule::{expect_ok, expect_that};
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -58,6 +61,40 @@ fn part_b_a_topic_goes_up_with_the_first_and_is_taken_back_with_the_last() {
         expect(format!("{rule} ({subscription})"), expected, subscriptions.change(&subscription));
     }
     expect("a topic without subscriptions has no entry", 0, subscriptions.wanted().count());
+
+    for seed in 0..20 {
+        check_random_subscriptions(seed);
+    }
+}
+
+/// Subscribes to, and unsubscribes from, topics that are prefixes of each other. The model is a list of the
+/// active subscriptions.
+fn check_random_subscriptions(seed: u64) {
+    let mut random = Random::new(seed, Purpose::Workload);
+    let mut subscriptions = Subscriptions::default();
+    let mut active: Vec<&str> = Vec::new();
+
+    for _ in 0..30 {
+        let topic = *random.pick(&["", "a", "ab"]);
+        let before = active.clone();
+        let subscription = if *random.pick(&[false, true]) {
+            active.push(topic);
+            begin(topic)
+        } else {
+            if let Some(index) = active.iter().position(|other| *other == topic) {
+                active.remove(index);
+            }
+            end(topic)
+        };
+
+        let goes_upstream = before.contains(&topic) != active.contains(&topic);
+        let expected = if goes_upstream { Some(subscription.clone()) } else { None };
+        let rule =
+            format!("each topic is counted separately ({subscription}, while {before:?} are subscribed)");
+        expect(&rule, expected, subscriptions.change(&subscription));
+        let total: u64 = subscriptions.wanted().map(|(_, count)| count).sum();
+        expect(format!("{rule} (sum of the counts)"), active.len() as u64, total);
+    }
 }
 
 /// An unsubscription from an unknown topic is neither forwarded nor counted.
@@ -102,6 +139,17 @@ fn part_b_what_goes_by_is_counted_by_topic() {
     let rest: u64 =
         inspector.seen().filter(|(topic, _)| *topic == OTHERS).map(|(_, seen)| seen.messages).sum();
     expect("messages of further topics are counted under `OTHERS`", MOST_TOPICS as u64 + 2, rest);
+
+    let mut inspector = Inspector::new(vec![Rule::Drop(b"temp:9".to_vec()), rewrite("temp:", "t/")]);
+    for (message, bytes) in [("temp:90", 1), ("temp:70", 10), ("temp:91", 100), ("temp:71", 1000)] {
+        inspector.inspect(&mut message.into(), bytes);
+    }
+    let expected = vec![(&b"temp"[..], Counted { messages: 4, bytes: 1111, dropped: 2 })];
+    expect(
+        "every dropped or rewritten message is counted once",
+        expected,
+        inspector.seen().collect::<Vec<_>>(),
+    );
 }
 
 /// The first matching rule decides whether a message is rewritten, dropped or passed.
@@ -132,6 +180,24 @@ fn part_b_the_first_rule_that_fits_decides() {
     let mut inspector = Inspector::new(vec![Rule::Drop(b"temp".to_vec()), rewrite("temp:", "t:")]);
     let rule = "the first matching rule applies, even if a later one has a longer prefix";
     expect(rule, Verdict::Dropped, inspector.inspect(&mut b"temp:70".to_vec(), 1));
+
+    let rules = vec![Rule::Drop(b"noise".to_vec()), rewrite("same", "same"), rewrite("cut", "")];
+    let mut inspector = Inspector::new(rules);
+    let cases: [(&[u8], Verdict, &[u8]); 6] = [
+        (b"a noise", Verdict::Passed, b"a noise"),
+        (b"", Verdict::Passed, b""),
+        (b"same:1", Verdict::Rewritten, b"same:1"),
+        (b"cut", Verdict::Rewritten, b""),
+        (b"cutcut", Verdict::Rewritten, b"cut"),
+        (b"cut\xff", Verdict::Rewritten, b"\xff"),
+    ];
+    for (received, verdict, forwarded) in cases {
+        let mut first = received.to_vec();
+        let rule =
+            format!("a rule applies to a prefix of the bytes, and only once (`{}`)", received.escape_ascii());
+        expect(&rule, verdict, inspector.inspect(&mut first, 1));
+        expect(&rule, forwarded.to_vec(), first);
+    }
 }
 
 /// Checks every message and subscription of up to three letters, under six rewrite rules.
@@ -181,6 +247,23 @@ fn part_b_whoever_gets_a_rewritten_message_has_it_subscribed_upstream() {
     ]);
     let rule = "the subscription comes first, and then the prefix of each rule that can match, in rule order";
     expect(rule, vec![begin("b1"), begin("z1"), begin("a")], inspector.upstream(&begin("b1")));
+
+    let rules = vec![Rule::Drop(b"b".to_vec()), rewrite("x1", "b1"), rewrite("y", "b"), rewrite("x", "b")];
+    let inspector = Inspector::new(rules);
+    for (wanted, expected) in [
+        ("b1", vec![begin("b1"), begin("x1"), begin("y1")]),
+        ("b12", vec![begin("b12"), begin("x12"), begin("y12")]),
+        ("b", vec![begin("b"), begin("x1"), begin("y"), begin("x")]),
+        ("", vec![begin(""), begin("x1"), begin("y"), begin("x")]),
+    ] {
+        let rule = format!(
+            "each rewrite adds its narrowest prefix, unless the list has it already (subscription `{wanted}`)"
+        );
+        expect(rule, expected, inspector.upstream(&begin(wanted)));
+    }
+    let inspector = Inspector::new(vec![rewrite("a", "")]);
+    let rule = "a rule that removes its prefix can produce a match for any subscription";
+    expect(rule, vec![begin("b1"), begin("ab1")], inspector.upstream(&begin("b1")));
 }
 
 fn subscriber(subscriptions: &[Subscription]) -> Vec<u8> {
@@ -513,6 +596,61 @@ async fn part_b_what_is_rewritten_reaches_whoever_wants_it_then() {
     expect_publication(&mut wants, "t/70").await;
     for message in ["t/80", "t/70", "rest"] {
         expect_publication(&mut all, message).await;
+    }
+
+    check_that_every_message_and_error_is_reported().await;
+}
+
+/// Returns the next event that the proxy has passed to `observe`, which `cause` should produce.
+async fn next_seen(seen: &mut UnboundedReceiver<Seen>, cause: &str) -> Seen {
+    let rule = "the proxy reports each message and each receive error";
+    let awaited = format!("the proxy to pass its event for {cause} to `observe`");
+    let receiving = async { seen.recv().await.ok_or("`proxy` has returned") };
+    expect_success(rule, "the test", &awaited, receiving).await
+}
+
+/// The peers connect to the proxy's sockets without a relay, so that a PING makes a socket's `recv` fail.
+async fn check_that_every_message_and_error_is_reported() {
+    let mut publishers = XSubSocket::new();
+    let mut subscribers = XPubSocket::new();
+    let up = bind(&mut publishers, "tcp://127.0.0.1:0").await.unwrap();
+    let down = bind(&mut subscribers, "tcp://127.0.0.1:0").await.unwrap();
+    let (sender, mut seen) = unbounded_channel();
+    spawn_background(async move {
+        let mut inspector = Inspector::new(vec![rewrite("temp:", "t/"), Rule::Drop(b"noise".to_vec())]);
+        proxy(&mut publishers, &mut subscribers, &mut inspector, |seen, _| {
+            let _ = sender.send(seen);
+        })
+        .await;
+    });
+
+    // The second round shows that the errors of the first have not ended the loop.
+    let rule = "`observe` gets exactly one event for each message and for each receive error";
+    for _ in 0..2 {
+        let mut publisher = Raw::connect(&up).await;
+        publisher.handshake("PUB").await;
+        for (text, verdict) in
+            [("temp:70", Verdict::Rewritten), ("noise", Verdict::Dropped), ("rest", Verdict::Passed)]
+        {
+            publisher.send(&[text.as_bytes()]).await;
+            expect(
+                rule,
+                Seen::Publication(text.into(), verdict),
+                next_seen(&mut seen, "a publication").await,
+            );
+        }
+        publisher.ping().await;
+        let got = next_seen(&mut seen, "an error on the publishers' side").await;
+        expect_that(rule, "Broken(…) for the publishers' side", matches!(got, Seen::Broken(_)), got);
+
+        let mut subscriber = Raw::connect(&down).await;
+        subscriber.handshake("SUB").await;
+        subscriber.send(&[b"\x02junk"]).await;
+        let got = next_seen(&mut seen, "a malformed subscription").await;
+        expect_that(rule, "Malformed(…)", matches!(got, Seen::Malformed(_)), got);
+        subscriber.ping().await;
+        let got = next_seen(&mut seen, "an error on the subscribers' side").await;
+        expect_that(rule, "Broken(…) for the subscribers' side", matches!(got, Seen::Broken(_)), got);
     }
 }
 

@@ -3,11 +3,13 @@
 mod background;
 
 use background::{TIMEOUT, expect_success, with_timeout};
+use futures_util::FutureExt;
 use simnet::rule::{expect, expect_ok, expect_that};
 use std::collections::{BTreeMap, VecDeque};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
-use zeromq::{Socket, SocketRecv, SocketSend, XPubSocket, ZmqMessage, ZmqResult};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use zeromq::{Socket, SocketRecv, SocketSend, XPubSocket, ZmqError, ZmqMessage, ZmqResult};
 use zmq::endpoint::bind;
 use zmq::sensors::poller::Poller;
 use zmq::sensors::reading::{Reading, Station, Wanted};
@@ -70,6 +72,13 @@ fn part_b_a_reading_is_a_topic_and_a_station() {
         "temp:-1 s1",
         "a:b:70 s1",
         "a b:70 s1",
+        " temp:70 s1",
+        "temp: s1",
+        "temp: 70 s1",
+        "temp:7.5 s1",
+        "temp:4294967296 s1",
+        "temp:70  s1",
+        "temp:70 s1 ",
     ] {
         let got = wrong.parse::<Reading>();
         expect_that(format!("`{wrong}` is not a valid reading"), "an error", got.is_err(), got);
@@ -90,11 +99,24 @@ fn part_b_a_value_is_a_beginning_unless_it_is_meant_exactly() {
             format!("a topic that {} a prefix of {text:?}", if should_match { "is" } else { "is not" });
         expect_that(rule, &expected, text.starts_with(&topic) == should_match, topic);
     };
-    for (value, received, prefix) in
-        [(7, 7, true), (7, 70, true), (7, 79, true), (70, 700, true), (70, 7, false)]
-    {
+    for (value, received, prefix) in [
+        (7, 7, true),
+        (7, 70, true),
+        (7, 79, true),
+        (70, 700, true),
+        (70, 7, false),
+        (0, 0, true),
+        (0, 5, false),
+    ] {
         check(false, value, received, prefix);
         check(true, value, received, value == received);
+    }
+
+    for exactly in [false, true] {
+        let topic = Wanted { name: "pressure".to_string(), value: 1013, exactly }.topic();
+        let holds = "pressure:1013 north".starts_with(&topic) && !"humidity:1013 north".starts_with(&topic);
+        let rule = "a subscription matches the readings of its own quantity, from any station";
+        expect_that(rule, "a prefix of \"pressure:1013 north\" only", holds, topic);
     }
 }
 
@@ -110,13 +132,18 @@ fn part_b_the_application_is_called_with_what_has_come() {
         vec!["T temp:7 s1", "P pressure:7 s1", "H humidity:7 s1"],
         application.0.iter().map(String::as_str).collect(),
     );
-    let mut application = Application::default();
-    for text in ["temp:7", "temperature:7 s1", "pressure:7 s1"] {
-        call(&mut application, Quantity::Temperature, "temp", text);
+
+    for quantity in Quantity::ALL {
+        for text in ["", "temp:7", "temperature:7 s1", "te:7 s1", "TEMP:7 s1", "pressure:7 s1"] {
+            let mut application = Application::default();
+            call(&mut application, quantity, "temp", text);
+            let holds = matches!(&application.0[..], [called] if called.starts_with("? "));
+            let rule = format!(
+                "a malformed reading, or one with another name, goes to `unexpected` (`{text}` for `temp`)"
+            );
+            expect_that(rule, "one call of `unexpected` (?), and no other upcall", holds, application.0);
+        }
     }
-    let unexpected = application.0.iter().filter(|called| called.starts_with("? ")).count();
-    let rule = "a malformed reading, or one with another name, goes to `unexpected`";
-    expect_that(rule, "three calls of `unexpected`", unexpected == 3, application.0);
 
     let mut application = Application::default();
     call(&mut application, Quantity::Humidity, "temp", "temp:7 s1");
@@ -175,6 +202,60 @@ async fn part_b_a_busy_socket_keeps_no_other_waiting() {
         let awaited = "`poll` to return a message that is already queued";
         let (index, _) = with_timeout(rule, "the test", awaited, poller.poll(&mut sockets)).await;
         expect(format!("{rule} (socket index)"), expected, index);
+    }
+
+    check_idle_and_failing_sockets().await;
+}
+
+/// A fake socket that returns the results that the test sends to it.
+struct ChannelSocket(UnboundedReceiver<ZmqResult<ZmqMessage>>);
+
+impl SocketRecv for ChannelSocket {
+    fn recv<'a, 'b>(&'a mut self) -> Pin<Box<dyn Future<Output = ZmqResult<ZmqMessage>> + Send + 'b>>
+    where
+        'a: 'b,
+        Self: 'b,
+    {
+        Box::pin(async move { self.0.recv().await.expect("the test keeps the sender") })
+    }
+}
+
+/// Three sockets are idle at first. Later, socket 0 has errors while the others have messages.
+async fn check_idle_and_failing_sockets() {
+    let mut senders = Vec::new();
+    let mut sockets = Vec::new();
+    for _ in 0..3 {
+        let (sender, receiver) = unbounded_channel();
+        senders.push(sender);
+        sockets.push(ChannelSocket(receiver));
+    }
+    let mut poller = Poller::default();
+
+    let rule = "`poll` waits on all sockets at once (socket index)";
+    for ready in [1, 0, 2] {
+        let mut polling = pin!(poller.poll(&mut sockets));
+        expect(rule, None, polling.as_mut().now_or_never().map(|(index, _)| index));
+        senders[ready].send(Ok(ZmqMessage::from("x"))).unwrap();
+        let (index, _) =
+            with_timeout(rule, "the test", "`poll` to return a message that has arrived", polling).await;
+        expect(rule, ready, index);
+    }
+
+    // This call is dropped while it waits, so socket 2 remains the one that was served last.
+    expect(rule, None, poller.poll(&mut sockets).now_or_never().map(|(index, _)| index));
+    for _ in 0..2 {
+        senders[0].send(Err(ZmqError::NoMessage)).unwrap();
+        senders[1].send(Ok(ZmqMessage::from("one"))).unwrap();
+        senders[2].send(Ok(ZmqMessage::from("two"))).unwrap();
+    }
+    let rule = "a dropped call serves no socket, and an error takes its socket's turn like a message";
+    for expected in ["0: an error", "1: one", "2: two", "0: an error"] {
+        let polling = poller.poll(&mut sockets);
+        let got = match with_timeout(rule, "the test", "`poll` to return a queued result", polling).await {
+            (index, Ok(message)) => format!("{index}: {}", String::try_from(message).unwrap()),
+            (index, Err(_)) => format!("{index}: an error"),
+        };
+        expect(format!("{rule} (socket index: result)"), expected, got.as_str());
     }
 }
 

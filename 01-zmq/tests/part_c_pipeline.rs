@@ -31,6 +31,9 @@ fn part_c_the_best_speed_up_is_bounded_by_workers_and_by_the_longest_task() {
         (150, 100, 4, 150),
         (100, 100, 4, 100),
         (0, 0, 3, 300),
+        (50, 0, 3, 300),
+        (115, 100, 4, 115),
+        (5000, 100, 1, 100),
         (500, 300, 4, 166),
         (1 << 62, 1, 4, 400),
         (u64::MAX, u32::MAX, 4, 400),
@@ -85,6 +88,32 @@ fn part_c_every_worker_gets_as_much_to_do() {
     let same = [3, 1, 2].map(|id| Task { id, ms: 5 }).to_vec();
     let order: Vec<u32> = deal(same, 3).iter().map(|task| task.id).collect();
     expect("tasks of equal duration are ordered by ID", vec![1, 2, 3], order);
+
+    for count in 0..=7 {
+        check_a_small_batch(count);
+    }
+}
+
+/// Deals `count` tasks of 0 or 1 ms, given in descending order of ID, to 3 workers.
+fn check_a_small_batch(count: u32) {
+    let batch: Vec<Task> = (0..count).rev().map(|id| Task { id, ms: id % 2 }).collect();
+
+    let mut dealt = deal(batch.clone(), 3);
+
+    let first_round = &dealt[..dealt.len().min(3)];
+    let longest_ms = first_round.iter().map(|task| task.ms).max();
+    expect(
+        "the longest task is in the first round (its ms)",
+        batch.iter().map(|task| task.ms).max(),
+        longest_ms,
+    );
+    for ms in [0, 1] {
+        let holds = first_round.iter().filter(|task| task.ms == ms).is_sorted_by_key(|task| task.id);
+        let rule = "in the first round, tasks of equal duration are ordered by ID";
+        expect_that(rule, "ascending IDs for each duration", holds, first_round);
+    }
+    dealt.sort_by_key(|task| std::cmp::Reverse(task.id));
+    expect("`deal` returns the same tasks (sorted by descending ID here)", batch, dealt);
 }
 
 /// The pipeline's messages survive formatting and parsing.
@@ -120,11 +149,15 @@ fn part_c_a_worker_that_has_gone_does_not_count() {
         (accepted(2), false),
         (accepted(2), false),
         (accepted(3), true),
+        (Event::Refused("not a ZeroMQ peer".to_string()), true),
+        (Event::Closed, true),
         (accepted(4), true),
         (gone(4), true),
         (gone(4), true),
         (gone(3), false),
         (Event::Connected(Connection(5), "there".to_string()), false),
+        (accepted(6), true),
+        (gone(2), false),
     ] {
         let state = |open| if open { "open" } else { "closed" };
         expect(format!("{rule} (after `{event}`)"), state(open), state(barrier.pass(&event)));
@@ -154,6 +187,7 @@ fn part_c_each_task_counts_once() {
         (8000, done(7, 2, "b"), Step::Result),
         (51_000, done(7, 1, "b"), Step::Complete),
         (52_000, done(7, 1, "b"), Step::PassedOver),
+        (53_000, done(7, 3, "b"), Step::PassedOver),
     ] {
         let rule = format!("only the first result for each task of this batch counts (message `{message}`)");
         expect(rule, step, batch.take(&message, now));
@@ -170,6 +204,9 @@ fn part_c_each_task_counts_once() {
         Some(expected),
         batch.report(),
     );
+
+    let rule = "a batch without tasks is complete as soon as it is announced";
+    expect(rule, Step::Complete, Batch::default().take(&begin(7, 0), 0));
 }
 
 /// Any peer can announce any number, which must cause neither a large allocation nor a panic.
@@ -203,10 +240,12 @@ fn part_c_a_result_may_overtake_the_beginning() {
     for (now, message, step) in [
         (1000, done(7, 1, "a"), Step::Result),
         (2000, done(7, 0, "a"), Step::Result),
+        (2500, done(7, 1, "b"), Step::PassedOver),
         (3000, begin(7, 2), Step::Complete),
     ] {
         let got = batch.take(&message, now);
-        let rule = "a result that overtakes `begin` counts, but the batch is not complete before `begin`";
+        let rule =
+            "a result that overtakes `begin` counts once, but the batch is not complete before `begin`";
         expect(format!("{rule} (message `{message}`)"), step, got);
     }
     let elapsed = batch.report().map(|report| report.elapsed_us);
@@ -327,6 +366,56 @@ async fn part_c_the_longest_task_is_the_limit() {
     let expected = format!("at least 85% of {best}");
     expect_that(rule, &expected, report.speed_up.is_near(best), report);
     check_that_the_sink_gets_begin_first().await;
+    for count in [0, 2, 5] {
+        check_the_messages_of_a_batch(tasks(7, count, 100)).await;
+    }
+}
+
+/// Sends a batch for 3 workers. A single PULL replaces all of them, so that the test sees every message in order.
+async fn check_the_messages_of_a_batch(batch: Vec<Task>) {
+    const NUMBER: u64 = 42;
+    const WORKERS: u32 = 3;
+    let Ends { mut to_workers, mut to_sink, mut results, at } =
+        ends("tcp://127.0.0.1:0", "tcp://127.0.0.1:0").await;
+    let mut events = watch(&mut to_workers);
+    let mut pull = PullSocket::new();
+    connect(&mut pull, &at.0, TIMEOUT).await.unwrap();
+    wait_until_accepted(&mut events, 1).await;
+
+    let rule = format!(
+        "the workers get each of {} tasks in the order of `deal`, and then one `end` each",
+        batch.len()
+    );
+    let sending = send_batch(&mut to_workers, &mut to_sink, NUMBER, batch.clone(), WORKERS);
+    expect_success(&rule, "the test", "`send_batch` to return", sending).await;
+    to_workers.send(ZmqMessage::from("nothing more")).await.unwrap();
+    to_sink.send(ZmqMessage::from("nothing more")).await.unwrap();
+
+    let mut expected = Vec::new();
+    for Task { id, ms } in deal(batch.clone(), WORKERS) {
+        expected.push(Message::Task { batch: NUMBER, id, ms }.to_string());
+    }
+    for _ in 0..WORKERS {
+        expected.push(Message::End { batch: NUMBER }.to_string());
+    }
+    expected.push("nothing more".to_string());
+    for text in expected {
+        let got = expect_success(&rule, "the test's worker", "the source's next message", pull.recv()).await;
+        expect(&rule, text, String::try_from(got).unwrap());
+    }
+
+    let rule = "the sink gets `begin` for every batch, even an empty one";
+    let Cost { total_ms, longest_ms } = Cost::of(&batch);
+    let begin =
+        Message::Begin { batch: NUMBER, tasks: batch.len() as u32, workers: WORKERS, total_ms, longest_ms };
+    let got = expect_success(rule, "the test's sink", "the source's `begin`", results.recv()).await;
+    expect(rule, begin.to_string(), String::try_from(got).unwrap());
+
+    let rule = "`send_batch` fails if it cannot send to the sink";
+    let mut to_no_sink = PushSocket::new();
+    let sending = send_batch(&mut to_workers, &mut to_no_sink, NUMBER, batch, WORKERS);
+    let sent = with_timeout(rule, "the test", "`send_batch` to return", sending).await;
+    expect_that(rule, "an error", sent.is_err(), sent);
 }
 
 /// No worker is connected, so sending the first task fails. The sink must already have its `begin`.

@@ -82,6 +82,20 @@ fn part_d_a_queue_refuses_what_has_no_room() {
         vec!["b", "c"],
         std::iter::from_fn(|| queue.pop()).collect::<Vec<_>>(),
     );
+
+    expect(
+        "a queue with a limit of 0 is always full",
+        Err(Full { limit: 0, item: "a" }),
+        Queue::new(0).push("a"),
+    );
+
+    // `give_back` does not check the limit, so this queue holds 2 items.
+    let mut queue = Queue::new(1);
+    expect("a push below the limit succeeds", Ok(()), queue.push("a"));
+    queue.pop();
+    expect("a push succeeds again after a pop", Ok(()), queue.push("b"));
+    queue.give_back("a");
+    expect("a queue above its limit is full too", Err(Full { limit: 1, item: "c" }), queue.push("c"));
 }
 
 /// Requests are queued up to the limit while no server is connected, and then sent in order.
@@ -110,6 +124,29 @@ fn part_d_requests_wait_for_a_server_and_no_more_than_may() {
     flow.joined();
     expect("a queued request is kept until a server connects", Some(second), flow.to_send());
     expect("each request is sent once", None, flow.to_send());
+
+    check_requests_with_two_servers();
+}
+
+/// Two servers are connected. The requests have unusual bodies, and the last repeats the one before it.
+fn check_requests_with_two_servers() {
+    let requests =
+        [&["id", ""][..], &["id", "", "", "a", ""], &["id", "", "b"], &["id", "", "b"]].map(frames_of);
+    let mut flow = Flow::new(requests.len());
+    flow.joined();
+    flow.joined();
+
+    let refused = Err(Refused::NoEnvelope(NoEnvelope { frames: 3 }));
+    expect("a request without an envelope is refused", refused, flow.request(frames_of(&["id", "1", "a"])));
+    for request in &requests {
+        expect("every valid envelope is queued, whatever its body", Ok(()), flow.request(request.clone()));
+    }
+    let refused = flow.request(frames_of(&["id", "", "c"]));
+    expect("the limit also applies while servers are connected", Err(Refused::Full { limit: 4 }), refused);
+
+    for request in requests {
+        expect("the oldest request is sent first, unchanged", Some(request), flow.to_send());
+    }
 }
 
 /// A reply is matched by its request number, and duplicate, unknown and malformed replies are ignored.
@@ -135,6 +172,8 @@ fn part_d_a_reply_is_matched_by_its_number() {
         (frames_of(&["1", "2", "", "B"]), "a message with two path frames is ignored"),
         (frames_of(&["2", "1", "", "B"]), "a message with two path frames is ignored"),
         (Vec::new(), "a message without frames is ignored"),
+        (vec![b"2\xff".to_vec(), Vec::new()], "a message whose path is not text is ignored"),
+        (frames_of(&["4294967298", "", "B"]), "a reply with the unknown number 2^32 + 2 is ignored"),
     ] {
         expect(why, None, take(&mut unanswered, none));
     }
@@ -144,6 +183,13 @@ fn part_d_a_reply_is_matched_by_its_number() {
     unanswered.ask(frames_of(&["d", "e"]));
     let rule = "the texts of a reply are the concatenated frames of the two bodies";
     expect(rule, reply(4, "de", "DE"), take(&mut unanswered, frames_of(&["4", "", "D", "E"])));
+
+    let rule = "a reply may have an empty body, or empty frames in its body";
+    for (body, text) in [(&[][..], ""), (&[""], ""), (&["F", "", "G"], "FG")] {
+        let number = unanswered.ask(frames_of(&[""]));
+        let message = [frames_of(&[&number.to_string(), ""]), frames_of(body)].concat();
+        expect(rule, reply(number, "", text), take(&mut unanswered, message));
+    }
 }
 
 /// Two clients with 50 requests in flight each get every reply once from three servers, in any order.

@@ -48,6 +48,11 @@ fn part_d_a_request_is_tried_so_often_and_no_more() {
     }
     expect("no try is left after 3 tries", None, attempts.again());
     expect("further calls also return `None`", None, attempts.again());
+
+    let mut attempts = Attempts::new(1234, "", 1);
+    expect("an empty text has its frame too", Some(frames_of(&["1234", ""])), attempts.again());
+    expect("no try is left after the only try", None, attempts.again());
+    expect("a limit of 0 allows no try", None, Attempts::new(7, "hello", 0).again());
 }
 
 /// A reply with another number, or a malformed one, does not answer the request.
@@ -62,6 +67,16 @@ fn part_d_only_its_own_reply_answers_a_request() {
         (frames_of(&["7", "world", "7"]), Verdict::NoReply),
         (frames_of(&["seven", "world"]), Verdict::NoReply),
         (frames_of(&["", "world"]), Verdict::NoReply),
+        (frames_of(&["7", ""]), Verdict::Answer(String::new())),
+        (frames_of(&["7", " a\n"]), Verdict::Answer(" a\n".to_string())),
+        (frames_of(&["0", "world"]), Verdict::Stale(0)),
+        (frames_of(&["70", "world"]), Verdict::Stale(70)),
+        (frames_of(&["4294967303", "world"]), Verdict::Stale(4_294_967_303)),
+        (frames_of(&["7"]), Verdict::NoReply),
+        (frames_of(&["6"]), Verdict::NoReply),
+        (frames_of(&["6", "world", ""]), Verdict::NoReply),
+        (vec![b"\xff".to_vec(), b"world".to_vec()], Verdict::NoReply),
+        (Vec::new(), Verdict::NoReply),
     ] {
         let rule = format!("only a reply with the request's number answers it (reply {})", show(&reply));
         expect(rule, verdict, attempts.judge(&reply));
@@ -175,6 +190,59 @@ fn part_d_a_late_reply_is_never_taken_for_another() {
         let rule = "a retry after a stale reply uses a new socket";
         expect_that(rule, "two different socket identities", first != second, (first, second));
     });
+    run_test(check_the_events_of_two_requests());
+}
+
+/// Request 1 gets a malformed reply and then none, so the client gives it up. Request 2 gets an empty answer.
+async fn check_the_events_of_two_requests() {
+    use_stepped_clock();
+    let (mut server, endpoint) = router().await;
+    let mut tasks = Tasks::new();
+    tasks.spawn(async move {
+        let mut has_replied = false;
+        loop {
+            // A request consists of the client's identity, the delimiter, the number and the text.
+            let request = frames(server.recv().await.unwrap());
+            let body = if request[2] == b"2" {
+                frames_of(&["2", ""])
+            } else if has_replied {
+                continue;
+            } else {
+                frames_of(&["nonsense"])
+            };
+            has_replied = true;
+            server.send(message([&request[..2], &body[..]].concat())).await.unwrap();
+        }
+    });
+    let mut client = Client::new(&endpoint, 2 * SHORT_TIMEOUT, 2).unwrap();
+
+    let mut events = Vec::new();
+    let asking = client.ask("a", |event| events.push(event));
+    let answer = watch_tasks(&mut tasks, "the test", "`ask` to give up after 2 tries", asking).await;
+    let expected =
+        vec![Event::Asked(1, 1), Event::Ignored(Verdict::NoReply), Event::Asked(1, 2), Event::Silent(1, 2)];
+    expect(
+        "a malformed reply ends its try with `Ignored`, and the last try is reported too",
+        expected,
+        events,
+    );
+    let holds = matches!(answer, Err(GaveUp::Tries { tries: 2, .. }));
+    expect_that(
+        "a try with a malformed reply counts toward the limit",
+        "an error after 2 tries",
+        holds,
+        answer,
+    );
+
+    let mut events = Vec::new();
+    let asking = client.ask("b", |event| events.push(event));
+    let answer = watch_tasks(&mut tasks, "the client", "the reply to request 2", asking).await;
+    expect("an empty text is an answer too", Ok(String::new()), answer);
+    expect(
+        "after giving up, the client sends its next request on a new socket",
+        vec![Event::Asked(2, 1)],
+        events,
+    );
 }
 
 /// Every request is answered by a server that crashes after every second reply.
@@ -282,7 +350,11 @@ fn part_d_a_client_gives_up_and_says_so_in_one_line() {
 
         let (_taken, at) = unused_port();
         let mut client = Client::new(&at, SHORT_TIMEOUT, 2).unwrap();
-        let answer = waiting("the test", "`ask` to give up after 2 tries", client.ask("a", |_| {})).await;
+        let mut events = Vec::new();
+        let asking = client.ask("a", |event| events.push(event));
+        let answer = waiting("the test", "`ask` to give up after 2 tries", asking).await;
+        let rule = "a try that cannot connect is reported as `Silent`, and not as `Asked`";
+        expect(rule, vec![Event::Silent(1, 1), Event::Silent(1, 2)], events);
         let holds = matches!(&answer, Err(GaveUp::Tries { tries: 2, .. }));
         expect_that("the client also gives up if no server listens", "after 2 tries", holds, answer);
         let none = Client::new("nonsense", SHORT_TIMEOUT, 2).err().map(|error| error.to_string());
@@ -291,6 +363,33 @@ fn part_d_a_client_gives_up_and_says_so_in_one_line() {
         expect_that("an invalid address is rejected before any try", "invalid address …", holds, none);
     });
     run_test(check_that_one_timeout_covers_a_whole_try());
+    run_test(check_that_a_broken_connection_waits_out_its_timeout());
+}
+
+/// The server reads the first try and closes the connection. It never accepts the second.
+async fn check_that_a_broken_connection_waits_out_its_timeout() {
+    use_stepped_clock();
+    let timeout = 2 * SHORT_TIMEOUT;
+    let (listener, endpoint) = raw::listen().await;
+    let mut tasks = Tasks::new();
+    tasks.spawn(async move {
+        let mut server = Raw::accept(&listener).await;
+        server.0.set_nodelay(true).unwrap();
+        server.handshake("REP").await;
+        server.recv().await;
+        drop(server);
+        std::future::pending().await
+    });
+
+    let mut client = Client::new(&endpoint, timeout, 2).unwrap();
+    let mut events = Vec::new();
+    let asking = client.ask("a", |event| events.push(event));
+    let asking = waiting("the test", "`ask` to give up after 2 tries", asking);
+    let rule = "a try whose connection breaks still waits out its timeout (2 tries of 200ms)";
+    let _ = expect_duration(rule, 2 * timeout, asking).await;
+
+    let expected = vec![Event::Asked(1, 1), Event::Silent(1, 1), Event::Silent(1, 2)];
+    expect("a try whose connection breaks is reported as `Silent`", expected, events);
 }
 
 /// The server completes its handshake after 3/4 of the timeout, and never replies.
@@ -375,6 +474,26 @@ fn part_d_who_is_silent_is_found_after_interval_times_liveness() {
         vec![ms(2310)],
         lost(run_until(&mut heart, ms(4000))),
     );
+
+    for pace in [Pace { interval: ms(30), liveness: 1 }, Pace { interval: ms(70), liveness: 5 }] {
+        let mut heart = Heart::new(pace, Duration::ZERO);
+        let limit = pace.interval * pace.liveness;
+        let just_in_time = limit - ms(1);
+        let rule =
+            format!("with {pace:?}, a message at {just_in_time:?} is in time, and restores all intervals");
+        expect(
+            format!("{rule} (times of `Lost` before it)"),
+            vec![],
+            lost(run_until(&mut heart, just_in_time)),
+        );
+        expect(format!("{rule} (result of `heard`)"), false, heart.heard(just_in_time));
+        let expected = vec![just_in_time + limit];
+        expect(
+            format!("{rule} (times of `Lost` after it)"),
+            expected,
+            lost(run_until(&mut heart, 3 * limit)),
+        );
+    }
 }
 
 /// Heartbeats go to a silent peer too, and sending does not count as a sign of the peer's life.
@@ -407,6 +526,10 @@ fn part_d_a_beat_goes_out_every_interval_unless_something_else_did() {
     heart.heard(ms(40));
     let rule = "a message that arrives at 40ms does not postpone the next heartbeat";
     expect(rule, vec![ms(100)], beats(run_until(&mut heart, ms(150))));
+
+    let mut heart = Heart::new(Pace { interval: ms(70), liveness: 5 }, Duration::ZERO);
+    let rule = "heartbeats follow the interval of the detector's `Pace`, which is 70ms here";
+    expect(rule, vec![ms(0), ms(70), ms(140)], beats(run_until(&mut heart, ms(150))));
 }
 
 /// After a pause of 50 intervals, only one is counted.

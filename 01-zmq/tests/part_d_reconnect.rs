@@ -3,6 +3,7 @@
 mod harness;
 mod raw;
 mod readable;
+mod stepped_clock;
 
 use harness::{ANY_PORT, TIMEOUT, run_test, waiting, with_rule};
 use raw::Raw;
@@ -12,6 +13,7 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
+use stepped_clock::use_stepped_clock;
 use tokio::net::TcpListener;
 use zeromq::{RouterSocket, Socket, SocketRecv, SocketSend, ZmqMessage};
 use zmq::attach::{frames, message};
@@ -106,6 +108,57 @@ fn part_d_a_dealer_gives_back_what_it_cannot_hand_over() {
         recv_with_cancellations,
     ));
     run_test(check_that_a_canceled_reconnect_is_repeated());
+    run_test(check_three_connections_in_a_row());
+}
+
+/// The server closes two connections. A failed `send` is the first sign of the first, and `recv` notices the second.
+async fn check_three_connections_in_a_row() {
+    use_stepped_clock();
+    let (mut dealer, mut server, listener) = connect_to_raw_server().await;
+    let request = frames_of(&["", "request", ""]);
+
+    for sends_first in [true, false] {
+        drop(server);
+        if sends_first {
+            let sending = async {
+                loop {
+                    match send(&mut dealer, request.clone()).await {
+                        Ok(()) => tokio::task::yield_now().await,
+                        Err(away) => return away,
+                    }
+                }
+            };
+            let rule =
+                "a message that the socket rejects is returned, even before `recv` has reported `Lost`";
+            let sending = waiting("the test", "`Dealer::send` to fail", sending);
+            expect(rule, Away(request.clone()), with_rule(rule, sending).await);
+        }
+
+        // The server accepts at once, so a dealer that skips `Lost` returns `Back` here instead of waiting.
+        let receiving = async {
+            let rule = "`recv` reports every disconnection, even one that has made a send fail";
+            expect(rule, Arrival::Lost, recv_lost(&mut dealer).await);
+            expect("`recv` reports every reconnect", Arrival::Back, recv_back(&mut dealer).await);
+        };
+        let accepting = async {
+            let mut server = Raw::accept(&listener).await;
+            server.handshake("ROUTER").await;
+            server
+        };
+        server = tokio::join!(receiving, accepting).1;
+
+        let rule = "messages keep their empty frames in both directions";
+        expect(rule, Ok(()), send(&mut dealer, request.clone()).await);
+        let got =
+            waiting("the test's server", "a message that was passed to `Dealer::send`", server.recv()).await;
+        expect(rule, Some(request.clone()), got);
+        server.send(&[b""]).await;
+        server.send(&[b"", b"reply"]).await;
+        for expected in [frames_of(&[""]), frames_of(&["", "reply"])] {
+            let arrival = waiting("the dealer", "the server's message", dealer.recv()).await;
+            expect(rule, Arrival::Message(expected), arrival);
+        }
+    }
 }
 
 /// Connects a dealer to a server whose every byte the test controls. The listener keeps the port reserved.

@@ -5,8 +5,9 @@ mod readable;
 
 use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, unless_panicked, unused_port, waiting, watch_tasks};
 use readable::expect;
+use simnet::random::{Purpose, Random};
 use simnet::rule::{expect_ok, expect_that};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
@@ -75,6 +76,10 @@ fn part_d_an_envelope_is_opened_at_its_first_empty_frame() {
         (&["", "hello"][..], &[][..], &["hello"][..]),
         (&["tier", "client", "", "a", "", "b"], &["tier", "client"], &["a", "", "b"]),
         (&["client", ""], &["client"], &[]),
+        (&[""], &[], &[]),
+        (&["", ""], &[], &[""]),
+        (&["client", "", "", "a"], &["client"], &["", "a"]),
+        (&["client", "", "a", ""], &["client"], &["a", ""]),
     ] {
         let rule = "the return addresses precede the first empty frame, and the body follows it";
         let opened = Envelope::open(frames_of(message));
@@ -124,6 +129,36 @@ fn part_d_turns_are_exactly_even() {
     round.back(2);
     expect("the search continues after the server that was selected last (server 0)", Some(2), round.turn());
     expect("no server is selected if there are none", None, RoundRobin::new(0).turn());
+
+    for count in 1..6 {
+        check_random_outages(count);
+    }
+}
+
+/// Before each selection, one of `count` servers fails or returns.
+fn check_random_outages(count: usize) {
+    let mut random = Random::new(count as u64, Purpose::Workload);
+    let mut round = RoundRobin::new(count);
+    let mut available = BTreeSet::from_iter(0..count);
+    let mut last = None;
+
+    for _ in 0..100 {
+        let server = random.between(0..count as u64) as usize;
+        if available.remove(&server) {
+            round.lost(server);
+        } else {
+            available.insert(server);
+            round.back(server);
+        }
+
+        let later = available.iter().find(|server| Some(**server) > last);
+        let expected = later.or(available.first()).copied();
+        let rule = format!(
+            "the first available server after the last one is selected (available: {available:?}, last: {last:?})"
+        );
+        expect(rule, expected, round.turn());
+        last = expected.or(last);
+    }
 }
 
 /// A tier replies or forwards with unchanged return addresses, and refuses malformed requests.
@@ -139,7 +174,8 @@ fn part_d_a_tier_puts_its_name_before_the_text_and_keeps_the_way_back() {
     let mut tier = Tier::new("tier1", 2);
     let rule = "a request without an envelope is an error";
     expect(rule, Err(NoEnvelope { frames: 2 }), tier.request(frames_of(&["id1", "hello"])));
-    for (frames, request) in [(0, &["id1", ""][..]), (2, &["id1", "", "a", "b"])] {
+    for (frames, request) in [(0, &["id1", ""][..]), (2, &["id1", "", "a", "b"]), (2, &["id1", "", "a", ""])]
+    {
         let text = format!("error: {}", Refused::NotOneText { frames });
         let refused = Step::Refuse(Refused::NotOneText { frames }, frames_of(&["id1", "", &text]));
         expect(
@@ -158,6 +194,20 @@ fn part_d_a_tier_puts_its_name_before_the_text_and_keeps_the_way_back() {
     let refusal = frames_of(&["id1", "", &format!("error: {why}")]);
     let rule = "a tier whose next servers are all unavailable refuses, and does not answer as the last tier";
     expect(rule, Ok(Step::Refuse(why, refusal)), tier.request(frames_of(&["id1", "", "hello"])));
+
+    let why = Refused::NotOneText { frames: 2 };
+    let refusal = frames_of(&["id2", "id1", "", &format!("error: {why}")]);
+    let step = Tier::new("last", 0).request(frames_of(&["id2", "id1", "", "a", "b"]));
+    expect("the last tier also refuses a body that is not one frame", Ok(Step::Refuse(why, refusal)), step);
+
+    // The identities that a ROUTER generates are random bytes.
+    let envelope = vec![b"\0\xff".to_vec(), Vec::new()];
+    for text in [&b""[..], b"\xff", b" a ", b"last->a", b"error: a"] {
+        let request = [envelope.clone(), vec![text.to_vec()]].concat();
+        let reply = [envelope.clone(), vec![[&b"last->"[..], text].concat()]].concat();
+        let rule = "the text may be any bytes, or empty, and stays unchanged after the tier's name";
+        expect(rule, Ok(Step::Reply(reply)), Tier::new("last", 0).request(request));
+    }
 }
 
 /// Two separate chains of tiers forward to the same last tier (case 1 of Vanderbilt's CS 6381 assignment).

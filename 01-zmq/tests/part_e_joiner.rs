@@ -10,6 +10,7 @@ use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, run_test_within, waiting, watc
 use raw::Raw;
 use readable::expect;
 use simnet::rule::{expect_ok, expect_that};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use stepped_clock::{expect_duration, use_stepped_clock};
 use zeromq::{PubSocket, Socket, SocketSend, SubSocket};
@@ -80,6 +81,12 @@ fn part_e_a_gate_welcomes_who_has_subscribed_last_to_its_own() {
         (b"\x00join/1", None, 2, "an unsubscription is not a join"),
         (b"join/3", None, 2, "a frame without the subscription byte is not a join"),
         (b"", None, 2, "an empty frame is not a join"),
+        (b"\x00join/3", None, 2, "an unsubscription from an unknown join topic is not a join"),
+        (b"\x02join/3", None, 2, "only the byte 1 starts a subscription"),
+        (b"\x01\x01join/3", None, 2, "only the first byte precedes the topic"),
+        (b"\x01join", None, 2, "a subscription to a prefix of `join/` is not a join"),
+        (b"\x01join/10", Some(b"join/10"), 3, "a join topic may start with another one"),
+        (b"\x01join/\xff", Some(b"join/\xff"), 4, "a join topic may contain any bytes"),
     ] {
         expect(why, welcome.map(<[u8]>::to_vec), gate.hear(frame));
         expect(format!("{why} (number of joined subscribers)"), joined, gate.joined());
@@ -180,6 +187,54 @@ fn part_e_what_comes_before_the_welcome_is_kept() {
             );
         }
     });
+    run_test(check_joining_with(&["b", "", "a"]));
+    run_test(check_joining_with(&[]));
+}
+
+/// Joins with `topics`. If there are any, the publisher sends some unusual messages before the welcome.
+async fn check_joining_with(topics: &[&str]) {
+    let topics: Vec<String> = topics.iter().map(|topic| topic.to_string()).collect();
+    let unusual: [&[&[u8]]; 5] = [&[b""], &[b"a", b"", b"body"], &[b"b"], &[b"b"], &[b"joint"]];
+    let early = if topics.is_empty() { &unusual[..0] } else { &unusual[..] };
+    let (listener, endpoint) = raw::listen().await;
+    let publishing = async {
+        let mut publisher = Raw::accept(&listener).await;
+        publisher.handshake("XPUB").await;
+        let mut subscribed = BTreeSet::new();
+        let join_topic = loop {
+            let frames = waiting("the test's publisher", "the next subscription", publisher.recv()).await;
+            let topic = frames.expect("a subscription")[0][1..].to_vec();
+            if topic.starts_with(b"join/") {
+                break topic;
+            }
+            subscribed.insert(String::from_utf8(topic).unwrap());
+        };
+        let rule = "each topic, even the empty one, is subscribed to before the join topic";
+        expect(rule, BTreeSet::from_iter(topics.clone()), subscribed);
+
+        for frames in early {
+            publisher.send(frames).await;
+        }
+        publisher.send(&[&join_topic[..]]).await;
+        // If a message was discarded, the test gets this one in its place, and need not wait.
+        if !topics.is_empty() {
+            publisher.send(&[b"a last one"]).await;
+        }
+        publisher
+    };
+
+    let (joined, _publisher) = tokio::join!(join(&endpoint, &topics), publishing);
+
+    let mut subscriber = expect_ok("joining succeeds when the welcome arrives", "a subscriber", joined);
+    for frames in early {
+        let expected: Frames = frames.iter().map(|frame| frame.to_vec()).collect();
+        let got = waiting("the subscriber", "a buffered publication", subscriber.recv()).await;
+        expect(
+            "every application message before the welcome is kept, with all of its frames",
+            Some(expected),
+            got.ok(),
+        );
+    }
 }
 
 /// Joining a plain PUB, which sends no welcome, times out, even while other messages arrive.

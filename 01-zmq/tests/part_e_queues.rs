@@ -7,8 +7,9 @@ mod stepped_clock;
 
 use harness::{ANY_PORT, TIMEOUT, run_test, waiting, with_rule};
 use raw::Raw;
-use readable::expect;
+use readable::{expect, show};
 use simnet::rule::{expect_ok, expect_that};
+use std::cell::Cell;
 use std::time::Duration;
 use stepped_clock::{expect_duration, use_stepped_clock};
 use tokio::net::TcpListener;
@@ -106,6 +107,38 @@ fn part_e_a_push_finds_the_receiver_that_came_back() {
             got.len(),
         );
     });
+    run_test(check_that_every_reconnect_is_counted());
+}
+
+/// The receiver closes its connection twice. Each time, the test sends until a message arrives on a new one.
+async fn check_that_every_reconnect_is_counted() {
+    use_stepped_clock();
+    let (listener, endpoint) = raw::listen().await;
+    let (push, mut receiver) = tokio::join!(Push::connect(&endpoint, TIMEOUT), pull(&listener));
+    let mut push = push.unwrap();
+    let body = frames_of(&["", "a", "b"]);
+
+    for reconnects in 1..=2 {
+        drop(receiver);
+        let has_arrived = Cell::new(false);
+        let sending = async {
+            while !has_arrived.get() {
+                let sent = push.send(&body).await;
+                expect_ok("a send reconnects after every disconnection", "Ok", sent);
+                tokio::task::yield_now().await;
+            }
+        };
+        let receiving = async {
+            let mut receiver = pull(&listener).await;
+            expect("a message keeps all of its frames", Some(body.clone()), receiver.recv().await);
+            has_arrived.set(true);
+            receiver
+        };
+        let receiving = waiting("the test's receiver", "the `Push` to reconnect and send", receiving);
+        receiver = tokio::join!(sending, receiving).1;
+
+        expect("each reconnect increments `returns`", reconnects, push.returns());
+    }
 }
 
 /// A send times out if the receiver does not return.
@@ -135,6 +168,7 @@ fn part_e_a_push_whose_receiver_stays_away_says_so() {
         let rule = "each send tries to reconnect for `patience`";
         let sent = expect_duration(rule, SHORT_TIMEOUT, sending).await;
         expect_that(rule, "Unreachable", matches!(sent, Err(EndpointError::Unreachable(..))), sent);
+        expect("a failed attempt to reconnect does not increment `returns`", 0, push.returns());
     });
 }
 
@@ -207,6 +241,7 @@ fn part_e_credit_is_spent_and_earned() {
     let mut credit = Credit::default();
     let state =
         |credit: &Credit| format!("credit left: {}, in flight: {}", credit.left(), credit.on_the_way());
+    expect("nothing is in flight before the first grant", "credit left: 0, in flight: 0", &state(&credit));
     expect_that(
         "nothing may be sent before the first grant",
         "`spend` returns false",
@@ -226,6 +261,12 @@ fn part_e_credit_is_spent_and_earned() {
     credit.grant(5);
     let rule = "nothing is in flight if the credit exceeds the window";
     expect(rule, "credit left: 6, in flight: 0", &state(&credit));
+    expect(
+        "all 6 credits can be spent in 7 calls of `spend`",
+        [true, true, true, true, true, true, false],
+        std::array::from_fn(|_| credit.spend()),
+    );
+    expect("at most the window is in flight", "credit left: 0, in flight: 2", &state(&credit));
 }
 
 /// Demonstrates the problem: a DEALER accepts messages long before its peer has read any.
@@ -336,6 +377,10 @@ async fn check_that_a_disconnection_ends_the_wait() {
     let (sent, _) = with_rule(rule, async { tokio::join!(sending, receiver.close()) }).await;
 
     expect(rule, Err(NotSent::Gone { on_the_way: 0 }), sent);
+
+    sender.patience = SHORT_TIMEOUT;
+    let sent = waiting("the test", "a second `send` to return `Gone`", sender.send(&body)).await;
+    expect("every later `send` returns `Gone` too", Err(NotSent::Gone { on_the_way: 0 }), sent);
 }
 
 /// The receiver keeps granting 0 credits for twice the timeout.
@@ -376,6 +421,7 @@ fn part_e_whatever_the_window_all_arrives_in_order() {
     // A wrong grant would make the transfers below wait forever, so the grants are checked first.
     run_test(check_that_each_sender_gets_its_own_credit());
     run_test(check_that_credit_is_returned_before_the_wait());
+    run_test(check_that_each_message_earns_one_credit());
 
     run_test(async {
         for window in [1, 2, 7, 1000] {
@@ -462,4 +508,46 @@ async fn check_that_credit_is_returned_before_the_wait() {
     let (body, ()) = with_rule(rule, async { tokio::join!(receiver.recv(), sending) }).await;
 
     expect("`recv` returns the body of the next message", frames_of(&["second"]), body.unwrap());
+}
+
+/// The bodies have empty frames. After each message, a call of `recv` returns its credit and is then dropped.
+async fn check_that_each_message_earns_one_credit() {
+    let mut receiver = Receiver::bind(ANY_PORT, 4).await.unwrap();
+    let mut sender = DealerSocket::new();
+    endpoint::connect(&mut sender, &receiver.endpoint, TIMEOUT).await.unwrap();
+    let request_for_credit = frames_of(&[""]);
+    sender.send(message(request_for_credit)).await.unwrap();
+    expect(
+        "a new sender is granted the whole window",
+        frames_of(&["", "4"]),
+        next_grant(&mut receiver, &mut sender).await,
+    );
+
+    use_stepped_clock();
+    for body in [frames_of(&[""]), frames_of(&["", "a", ""])] {
+        sender.send(message([frames_of(&[""]), body.clone()].concat())).await.unwrap();
+        let rule = "each message earns 1 credit, even if its frames are empty or a call of `recv` is dropped";
+        let receiving = async {
+            tokio::select! {
+                received = receiver.recv() => Ok(received.unwrap()),
+                grant = sender.recv() => Err(format!("an extra grant: {}", show(&frames(grant.unwrap())))),
+            }
+        };
+        expect(rule, Ok(body), waiting("the receiver", "a message", receiving).await);
+        let extra = tokio::time::timeout(SHORT_TIMEOUT / 2, sender.recv()).await;
+        expect(format!("{rule} (extra grant)"), None, extra.ok().map(|grant| frames(grant.unwrap())));
+
+        expect(rule, frames_of(&["", "1"]), next_grant(&mut receiver, &mut sender).await);
+    }
+}
+
+/// Calls `recv` on `receiver` until `sender` gets a grant, and then drops that call.
+async fn next_grant(receiver: &mut Receiver, sender: &mut DealerSocket) -> Frames {
+    tokio::select! {
+        received = receiver.recv() => panic!(
+            "rule broken: `recv` returns only messages, each once\n  expected: it keeps waiting\n  got: {}",
+            show(&received)
+        ),
+        grant = waiting("the test's sender", "a grant", sender.recv()) => frames(grant.unwrap()),
+    }
 }

@@ -95,6 +95,14 @@ fn part_f_a_frequency_need_not_be_whole() {
     }
     let shown = "0.25".parse::<Frequency>().map(|frequency| frequency.to_string());
     expect("a parsed frequency is printed as it was written", Ok("0.25".to_string()), shown);
+
+    // Floating-point arithmetic gets some of these wrong, such as 1.001.
+    for thousandths in 1..=1100 {
+        let text = format!("{}.{:03}", thousandths / 1000, thousandths % 1000);
+        let period = text.parse::<Frequency>().map(|frequency| frequency.period());
+        let expected = Duration::from_micros(1_000_000_000 / thousandths);
+        expect(format!("-f {text} is stored exactly, and its period is rounded down"), Ok(expected), period);
+    }
 }
 
 /// Invalid frequencies are rejected with an error that quotes the input.
@@ -120,6 +128,10 @@ fn part_f_a_frequency_that_is_none_is_refused() {
         "18446744073710",
         "1.2.3",
         "1.+5",
+        "1..",
+        " 1",
+        "1 ",
+        "1.0000000",
     ] {
         let read = text.parse::<Frequency>();
         let holds =
@@ -173,6 +185,19 @@ fn part_f_config_says_in_which_line_it_is_not_understood() {
         ("Strategy=Direct", "Strategy=direct", ["line 4", "Direct or Broker"]),
         ("Strategy=Direct", "Strategy=Direct\nStrategy=Broker", ["line 5", "once"]),
         ("[Discovery]", "[discovery]", ["line 1", "[Discovery] or [Dissemination]"]),
+        ("[Discovery]", "[[Discovery]]", ["line 1", "[Discovery] or [Dissemination]"]),
+        ("[Discovery]", "Strategy=Centralized", ["line 1", "[Discovery] or [Dissemination]"]),
+        ("Strategy=Centralized", "Strategy=centralized", ["line 2", "centralized"]),
+        ("Strategy=Centralized", "Strategy=Direct", ["line 2", "Direct"]),
+        ("Strategy=Centralized", "Strategy2=Centralized", ["line 2", "Strategy2"]),
+        ("Strategy=Direct", "Stategy=Direct", ["line 4", "Stategy"]),
+        ("Strategy=Direct", "Strategy=", ["line 4", "Direct or Broker"]),
+        ("Strategy=Direct", "Strategy=Centralized", ["line 4", "Direct or Broker"]),
+        ("Strategy=Direct", "Strategy=Direct=Broker", ["line 4", "Direct=Broker"]),
+        ("Strategy=Direct", "Strategy=Direct\nSTRATEGY=Direct", ["line 5", "once"]),
+        ("Strategy=Direct", "Strategy=Broker\nStrategy=Direct", ["line 5", "once"]),
+        ("Strategy=Direct", "Strategy=Direct\n[Discovery]", ["line 5", "once"]),
+        ("Strategy=Direct", "[Dissemination]", ["line 4", "once"]),
         ("Strategy=Direct", "", ["no Strategy of [Dissemination]", "expected"]),
         ("Strategy=Centralized", "", ["no Strategy of [Discovery]", "expected"]),
     ] {
@@ -204,7 +229,7 @@ fn part_f_what_is_no_message_is_refused_in_one_line() {
     );
     // The JSON parser's error quotes an unknown key, however long it is and whatever it contains.
     let long_keys = ["x", "é"].map(|letter| format!("{{\"{}\":1}}", letter.repeat(500)));
-    let malformed: [&[u8]; 11] = [
+    let malformed: [&[u8]; 14] = [
         long_keys[0].as_bytes(),
         long_keys[1].as_bytes(),
         b"{\"two\\nlines\":1}",
@@ -215,13 +240,16 @@ fn part_f_what_is_no_message_is_refused_in_one_line() {
         b"{\"number\":1,\"request\":\"is_redy\"}",
         b"{\"number\":1,\"request\":\"is_ready\",\"more\":1}",
         b"\x01\x02\nweather",
+        &[0xff; 100],
+        b"{\"two\\rlines\":1}",
+        b"{\"number\":1,\"request\":\"is_ready\"} and more",
         &long,
     ];
     for bytes in malformed {
         let read = from_bytes::<Asked>("a request", bytes);
-        let holds = read
-            .as_ref()
-            .is_err_and(|why| why.contains("expected a request") && !why.contains('\n') && why.len() < 300);
+        let holds = read.as_ref().is_err_and(|why| {
+            why.contains("expected a request") && !why.contains(['\n', '\r']) && why.len() < 300
+        });
         expect_that(
             "a malformed or oversized request is rejected",
             "one line of less than 300 bytes that contains `expected a request`",
@@ -241,6 +269,14 @@ fn part_f_what_is_no_message_is_refused_in_one_line() {
     for frames in [vec![], vec![b"light".to_vec()], vec![b"lightning".to_vec(), frames[1].clone()]] {
         let read = Publication::from_frames(&frames);
         expect_that("malformed frames are not a publication", "an error", read.is_err(), &read);
+    }
+
+    for bytes in [&b"\"\xff\""[..], &long[..]] {
+        let read = from_bytes::<String>("a name", bytes);
+        let holds = read.as_ref().is_err_and(|why| why.contains("expected a name"));
+        let rule =
+            "invalid UTF-8 and oversized messages are rejected, and the error says what the caller expected";
+        expect_that(rule, "an error that contains `expected a name`", holds, &read);
     }
 }
 
@@ -342,6 +378,64 @@ fn part_f_a_name_is_given_once() {
         &bad_peer,
     );
     check_conflicts_in_their_order();
+    check_conflicts_with_each_participant();
+}
+
+/// Registers four participants whose data is similar, and then one that conflicts with each in turn.
+fn check_conflicts_with_each_participant() {
+    let mut service = discovery(3, 1, Dissemination::Broker);
+    let mut register = |client, registrant: Registrant| {
+        let registrant = Registrant { dissemination: Dissemination::Broker, ..registrant };
+        ask(&mut service, client, 1, Request::Register(registrant))
+    };
+    let on_another_host = Some(Endpoint { address: "other".to_string(), port: 1 });
+    let participants = [
+        (1, registrant(Role::Subscriber, "ann", 0)),
+        (2, registrant(Role::Publisher, "anna", 1)),
+        (3, registrant(Role::Broker, "an", 2)),
+        (4, Registrant { endpoint: on_another_host, ..registrant(Role::Publisher, "bob", 1) }),
+    ];
+    for (client, participant) in participants.clone() {
+        let rule = format!("a similar name or endpoint is no conflict ({participant:?})");
+        expect(rule, vec![sent(client, 1, Response::Registered)], register(client, participant));
+    }
+
+    let newcomer = registrant(Role::Publisher, "new", 9);
+    for (client, known) in participants {
+        let answers = register(9, Registrant { name: known.name.clone(), ..newcomer.clone() });
+        let reason = format!("{} is taken", known.name);
+        expect_that(
+            "the name of any participant is refused",
+            &reason,
+            is_refused(&answers, &reason),
+            &answers,
+        );
+        if let Some(endpoint) = &known.endpoint {
+            let answers = register(9, Registrant { endpoint: Some(endpoint.clone()), ..newcomer.clone() });
+            let reason = endpoint.to_string();
+            expect_that(
+                "the endpoint of any participant is refused",
+                &reason,
+                is_refused(&answers, &reason),
+                &answers,
+            );
+        }
+        let rule = "the duplicate of any participant's registration is accepted";
+        expect(rule, vec![sent(client, 1, Response::Registered)], register(client, known));
+    }
+
+    let answers =
+        register(2, Registrant { topics: vec![Topic::Weather], ..registrant(Role::Publisher, "anna", 1) });
+    expect_that(
+        "a registration with other topics is not a duplicate",
+        "Refused",
+        is_refused(&answers, ""),
+        &answers,
+    );
+    for (role, reason) in [(Role::Subscriber, "1 of 1 subscribers"), (Role::Broker, "1 of 1 brokers")] {
+        let answers = register(9, registrant(role, "new", 9));
+        expect_that("each role has its own slots", reason, is_refused(&answers, reason), &answers);
+    }
 }
 
 /// Checks registrations that have several conflicts, or that differ from a duplicate in one respect.
@@ -516,6 +610,37 @@ fn part_f_where_to_subscribe_is_the_discoverys_business() {
     let lookup = Request::LookupByTopic(vec![Topic::Light, Topic::Sound, Topic::Altitude]);
     let rule = "a provider lists its topics in the publisher's order, not in the order of the request";
     expect(rule, vec![sent(2, 2, Response::Found(vec![provider]))], ask(&mut service, 2, 2, lookup));
+
+    check_a_lookup_with_several_publishers();
+}
+
+/// Of four publishers behind a broker, the second and the fourth have the requested topic.
+fn check_a_lookup_with_several_publishers() {
+    let mut service = discovery(4, 1, Dissemination::Broker);
+    for (client, role, name, topics) in [
+        (1, Role::Publisher, "z", vec![Topic::Light]),
+        (2, Role::Publisher, "y", vec![Topic::Sound]),
+        (3, Role::Publisher, "x", vec![Topic::Light]),
+        (4, Role::Publisher, "w", vec![Topic::Light, Topic::Sound]),
+        (5, Role::Broker, "b", vec![]),
+        (6, Role::Subscriber, "s", vec![Topic::Sound]),
+    ] {
+        let new =
+            Registrant { topics, dissemination: Dissemination::Broker, ..registrant(role, name, client) };
+        ask(&mut service, client.into(), 1, Request::Register(new));
+    }
+
+    let got = ask(&mut service, 6, 2, Request::LookupByTopic(vec![Topic::Sound]));
+
+    let at_broker = |name: &str| Provider {
+        publisher: name.to_string(),
+        endpoint: endpoint(5),
+        topics: vec![Topic::Sound],
+    };
+    let expected = vec![sent(6, 2, Response::Found(vec![at_broker("y"), at_broker("w")]))];
+    expect("a lookup returns every publisher of a topic, ordered by client ID", expected, got);
+    let got = ask(&mut service, 6, 3, Request::LookupByTopic(Vec::new()));
+    expect("a lookup of no topics returns no providers", vec![sent(6, 3, Response::Found(Vec::new()))], got);
 }
 
 /// Upcalls move a publisher from INITIALIZE to COMPLETED, and it publishes once per iteration.
@@ -572,11 +697,67 @@ fn part_f_a_publisher_goes_through_its_states() {
             *again,
         );
     }
-    // An upcall in the wrong state must be ignored.
-    publisher.ready();
-    expect("an upcall in the wrong state has no effect", Completed, publisher.state());
+
+    for iterations in [0, 3] {
+        check_each_state_of_a_publisher(iterations);
+    }
+}
+
+/// Runs a publisher of 4 topics, and makes the wrong upcalls in each of its states.
+fn check_each_state_of_a_publisher(iterations: u64) {
+    let mut random = random();
+    let mut publisher = Publisher::new(4, "0.5".parse().expect("a frequency"), iterations);
+    expect_wrong_upcalls_are_ignored(&publisher);
+    publisher.invoke(&mut random);
+    expect_wrong_upcalls_are_ignored(&publisher);
+
+    let order = publisher.invoke(&mut random);
+    let topics = match &order {
+        Order::Register(topics) => topics.clone(),
+        _ => Vec::new(),
+    };
+    expect_that(
+        "a publisher registers the requested number of topics",
+        "Register, with 4 topics",
+        topics.len() == 4,
+        order,
+    );
+    expect("a publisher waits until it is registered", Order::Wait, publisher.invoke(&mut random));
+    expect_wrong_upcalls_are_ignored(&publisher);
+
     publisher.registered();
-    expect("an upcall in the wrong state has no effect", Completed, publisher.state());
+    for _ in 0..2 {
+        expect("a publisher stays in ISREADY until `ready`", Order::AskReady, publisher.invoke(&mut random));
+        expect_wrong_upcalls_are_ignored(&publisher);
+    }
+
+    publisher.ready();
+    for _ in 0..iterations {
+        expect_wrong_upcalls_are_ignored(&publisher);
+        let mut same_random = random.clone();
+        let samples = topics.iter().map(|topic| (*topic, topic.measure(&mut same_random))).collect();
+        let expected = Order::Publish { samples, again: Duration::from_secs(2) };
+        let rule =
+            "each iteration measures every topic once, in the registered order, and returns the period";
+        expect(rule, expected, publisher.invoke(&mut random));
+    }
+    let rule = format!("a publisher finishes after its {iterations} iterations");
+    expect(rule, Order::Finish, publisher.invoke(&mut random));
+    expect_wrong_upcalls_are_ignored(&publisher);
+}
+
+/// Makes each upcall that does not belong to the state of `publisher`, on a copy of it.
+fn expect_wrong_upcalls_are_ignored(publisher: &Publisher) {
+    let state = publisher.state();
+    let mut copy = publisher.clone();
+    if state != State::Register {
+        copy.registered();
+        expect(format!("`registered` has no effect in the state {state}"), publisher, &copy);
+    }
+    if state != State::IsReady {
+        copy.ready();
+        expect(format!("`ready` has no effect in the state {state}"), publisher, &copy);
+    }
 }
 
 /// Upcalls move a subscriber from INITIALIZE through LOOKUP and SUBSCRIBE to COMPLETED.
@@ -632,6 +813,35 @@ fn part_f_a_subscriber_goes_through_its_states() {
     let order = broker.invoke(&mut Random::new(1, Purpose::Workload));
     let holds = matches!(&order, Order::Lookup(topics) if topics.len() == Topic::ALL.len());
     expect_that("a broker chooses all topics, and looks them up", "Lookup, with 9 topics", holds, order);
+
+    check_that_a_subscriber_waits_for_upcalls();
+}
+
+/// Invokes a subscriber twice in each state that only an upcall can end. Its lookup finds no provider.
+fn check_that_a_subscriber_waits_for_upcalls() {
+    let mut random = random();
+    let mut subscriber = Subscriber::new(Topic::ALL.len());
+    subscriber.invoke(&mut random);
+    let rule = "a subscriber that is not the broker registers its topics, even if it has all of them";
+    expect(rule, Order::Register(Topic::ALL.to_vec()), subscriber.invoke(&mut random));
+    let mut expect_twice = |subscriber: &mut Subscriber, state: State, order: Order| {
+        for _ in 0..2 {
+            let rule =
+                format!("a subscriber stays in the state {state} until an upcall, and repeats its order");
+            expect(&rule, &order, &subscriber.invoke(&mut random));
+            expect(&rule, state, subscriber.state());
+        }
+    };
+
+    expect_twice(&mut subscriber, State::Register, Order::Wait);
+    subscriber.registered();
+    expect_twice(&mut subscriber, State::IsReady, Order::AskReady);
+    subscriber.ready();
+    expect_twice(&mut subscriber, State::Lookup, Order::Lookup(Topic::ALL.to_vec()));
+    subscriber.found(Vec::new());
+    expect_twice(&mut subscriber, State::Subscribe, Order::Subscribe(Vec::new()));
+    subscriber.subscribed();
+    expect_twice(&mut subscriber, State::Disseminate, Order::Wait);
 }
 
 /// A request is retransmitted with its original number until it is answered, and the response is accepted once.
@@ -669,6 +879,28 @@ fn part_f_a_request_is_made_until_it_is_answered() {
     let mut calm = Stub::new(None);
     let rule = "without a retransmission interval, no timer is set";
     expect(rule, vec![Effect::Ask(asked)], effects(|turn| calm.ask(Request::IsReady, turn)));
+
+    effects(|turn| got = calm.answered(answer(1), turn));
+    expect(
+        "a response is also accepted without a retransmission interval",
+        Some(Response::Ready),
+        got.take(),
+    );
+    expect("an answered request is no longer pending", None, calm.open());
+
+    effects(|turn| stub.ask(Request::Done, turn));
+    let refused = Response::Refused("no".to_string());
+    effects(|turn| got = stub.answered(Answered { number: 1, response: refused.clone() }, turn));
+    expect("a response to an earlier request is ignored, even a refusal", None, got.take());
+    let expected = vec![Effect::Ask(Asked { number: 2, request: Request::Done }), timer];
+    expect(
+        "the second request is retransmitted with its own number",
+        expected,
+        effects(|turn| stub.ask_again(turn)),
+    );
+    effects(|turn| got = stub.answered(Answered { number: 2, response: refused.clone() }, turn));
+    expect("a refusal with the pending request's number is returned", Some(refused), got.take());
+    expect("a refused request is no longer pending", None, stub.open());
 }
 
 fn publication(topic: Topic, publisher: &str, content: Content) -> Publication {
@@ -707,6 +939,44 @@ fn part_f_a_subscription_is_welcomed_on_its_topic() {
     effects(|turn| broker.pass_on(end, turn));
     let rule = "a broker repeats only welcomes, not other publications that it has forwarded";
     expect(rule, Vec::new(), effects(|turn| broker.subscription(Topic::Sound, turn)));
+
+    effects(|turn| outgoing.publish(Topic::Light, "1".to_string(), turn));
+    let rule = "a publisher also welcomes a subscription after its first sample";
+    expect(rule, welcome(Topic::Light, "p"), effects(|turn| outgoing.subscription(Topic::Light, turn)));
+    check_a_broker_with_several_streams();
+}
+
+/// A broker forwards the welcomes of three streams, one of them twice, and other publications of two more.
+fn check_a_broker_with_several_streams() {
+    let mut broker = Outgoing::new("b".to_string());
+    for forwarded in [
+        publication(Topic::Light, "p", Content::Welcome),
+        publication(Topic::Sound, "p", Content::Welcome),
+        publication(Topic::Light, "q", Content::Welcome),
+        publication(Topic::Light, "q", Content::Welcome),
+        publication(Topic::Light, "r", Content::Sample { number: 0, value: String::new(), sent_us: 2 }),
+        publication(Topic::Light, "s", Content::End { samples: 0 }),
+    ] {
+        let expected = vec![Effect::Publish(forwarded.clone())];
+        expect(
+            "a broker forwards every publication unchanged",
+            expected,
+            effects(|turn| broker.pass_on(forwarded, turn)),
+        );
+    }
+
+    for (topic, publishers) in
+        [(Topic::Light, vec!["p", "q"]), (Topic::Sound, vec!["p"]), (Topic::Light, vec!["p", "q"])]
+    {
+        let got = effects(|turn| broker.subscription(topic, turn));
+        let expected: Vec<Effect> = publishers
+            .iter()
+            .map(|name| Effect::Publish(publication(topic, name, Content::Welcome)))
+            .collect();
+        let holds = got.len() == expected.len() && expected.iter().all(|welcome| got.contains(welcome));
+        let rule = "for every subscription, a broker repeats the welcome of each publisher of the topic";
+        expect_that(rule, &format!("{expected:?}, in any order"), holds, got);
+    }
 }
 
 fn listener() -> Incoming {
@@ -793,6 +1063,45 @@ fn part_f_each_sample_once_in_its_publishers_order() {
         Vec::new(),
         numbers(&mut incoming, &[4, 6]),
     );
+
+    check_late_samples_after_the_end_marker();
+}
+
+/// The end marker overtakes all 3 samples, which arrive in reverse order while their timeout is running.
+fn check_late_samples_after_the_end_marker() {
+    let mut incoming = listener();
+    effects(|turn| {
+        incoming.heard(&publication(Topic::Light, "p", Content::End { samples: 3 }), turn);
+    });
+    incoming.begin_to_wait();
+    // The first two values are equal, and the last one is empty.
+    let samples = [(0, "7", 100), (1, "7", 200), (2, "", 300)];
+
+    let got = effects(|turn| {
+        for (number, value, latency_us) in samples.into_iter().rev() {
+            let content =
+                Content::Sample { number, value: value.to_string(), sent_us: turn.now_us - latency_us };
+            incoming.heard(&publication(Topic::Light, "p", content), turn);
+        }
+    });
+
+    let mut expected = Vec::new();
+    for (number, value, latency_us) in samples {
+        let publisher = "p".to_string();
+        let value = value.to_string();
+        expected.push(Effect::Tell(Output::Received {
+            topic: Topic::Light,
+            publisher,
+            number,
+            value,
+            latency_us,
+        }));
+    }
+    let delivered: Vec<Effect> = got.into_iter().filter(|effect| matches!(effect, Effect::Tell(_))).collect();
+    let rule =
+        "samples that arrive before their stream is over are delivered, each with its own value and latency";
+    expect(rule, expected, delivered);
+    expect(rule, "received 3, missed 0, over", &status(&incoming));
 }
 
 /// A faulty publisher can choose any sequence numbers, so the reorder buffer must be bounded.
@@ -819,6 +1128,21 @@ fn part_f_samples_that_came_early_are_bounded() {
     effects(|turn| incoming.give_up(turn));
     let expected = format!("received 0, missed {}, over", u64::MAX);
     expect("all announced samples that never arrive count as missed", expected, status(&incoming));
+
+    // 1024 samples wait: 1022 behind the gap 0 to 2, and two behind a later, larger gap.
+    let mut incoming = listener();
+    let waiting: Vec<u64> = (3..=1024).chain([5000, 5001]).collect();
+    let rule =
+        "the limit applies to the number of waiting samples, not to their sequence numbers or duplicates";
+    expect(rule, Vec::new(), numbers(&mut incoming, &waiting));
+    expect(rule, Vec::new(), numbers(&mut incoming, &[5000, 3]));
+    numbers(&mut incoming, &[5002]);
+    let rule = "only the first gap is skipped, and the sample that exceeded the limit is kept";
+    expect(rule, "received 1022, missed 3, running", &status(&incoming));
+    let more: Vec<u64> = (5003..5000 + 1025).collect();
+    numbers(&mut incoming, &more);
+    let expected = format!("received {}, missed {}, running", 1022 + 1025, 3 + (5000 - 1025));
+    expect("a gap is skipped every time that the limit is exceeded", expected, status(&incoming));
 }
 
 /// A subscriber sends `Subscribed` when all of its subscriptions are confirmed, and not before.

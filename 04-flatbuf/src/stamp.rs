@@ -19,7 +19,8 @@ pub fn stamp(nanoseconds: u64) -> f64 {
 /// Converts a timestamp in seconds to nanoseconds since the Unix epoch, to within 500 ns.
 ///
 /// Returns `None` for NaN, an infinity, a negative timestamp, or one whose nanoseconds do not fit in a `u64`.
-/// The schema's default of 0 is valid, and gives `Some(0)`.
+/// The schema's default of 0 is valid, and gives `Some(0)`. Small multiples of half a second, such as 1.5,
+/// are converted exactly.
 pub fn nanoseconds(stamp: f64) -> Option<u64> {
     // solution: begin — Part C: validate and convert a timestamp
     // Every comparison with NaN is false, so test for the valid range and negate the result.

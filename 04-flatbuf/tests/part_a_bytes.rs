@@ -54,7 +54,7 @@ fn part_a_so_many_bytes_if_they_are_there() {
     }
 }
 
-/// Scalars are little-endian; an unaligned or out-of-bounds scalar is an error.
+/// Scalars are little-endian, at any memory address; an unaligned or out-of-bounds scalar is an error.
 #[test]
 fn part_a_a_number_lies_at_a_multiple_of_its_size() {
     let bytes: Vec<u8> = (1..=16).collect();
@@ -71,9 +71,15 @@ fn part_a_a_number_lies_at_a_multiple_of_its_size() {
     let outside = Malformed::Outside { what: WHAT, at: 16, length: 4, buffer: 16 };
     expect("a scalar beyond the end of the buffer is an error", Err(outside), buffer.u32(16, WHAT));
     expect("an i32 can be negative", Ok(-2), Buffer(&[0xfe, 0xff, 0xff, 0xff]).i32(0, WHAT));
+
+    let outside = Malformed::Outside { what: WHAT, at: 4, length: 4, buffer: 7 };
+    expect("a scalar that lacks its last byte is an error", Err(outside), Buffer(&bytes[..7]).u32(4, WHAT));
+    expect("a scalar of 1 byte is aligned at every position", Ok([4]), buffer.number::<1>(3, WHAT));
+    let rule = "alignment depends on the position, not on the memory address (a buffer shifted by 1 byte)";
+    expect(rule, Ok(0x0504_0302), Buffer(&bytes[1..]).u32(0, WHAT));
 }
 
-/// An offset is unsigned, and relative to its own position.
+/// An offset is unsigned, and relative to its own position, which must be aligned and in bounds.
 #[test]
 fn part_a_an_offset_is_counted_from_where_it_stands() {
     let buffer = Buffer(&[9, 0, 0, 0, 12, 0, 0, 0, 0xff, 0xff, 0xff, 0xff]);
@@ -84,13 +90,19 @@ fn part_a_an_offset_is_counted_from_where_it_stands() {
     expect(rule, Ok(8_usize.saturating_add(0xffff_ffff)), far);
     let got = buffer.follow(12, WHAT);
     expect_that("an offset that is itself out of bounds cannot be read", "an error", got.is_err(), got);
+
+    let zeros = Buffer(&[0; 8]);
+    expect("an offset of 0 points to itself (at position 4)", Ok(4), zeros.follow(4, WHAT));
+    let unaligned = Malformed::Unaligned { what: WHAT, at: 2, to: 4 };
+    expect("an offset that is itself unaligned cannot be read", Err(unaligned), zeros.follow(2, WHAT));
 }
 
 fn string(length: u32, rest: &[u8]) -> Vec<u8> {
     [&length.to_le_bytes(), rest].concat()
 }
 
-/// A string must be UTF-8 and null-terminated, and an error gives the position of the offending byte.
+/// A string must be UTF-8 and null-terminated, and an error gives the position of the offending byte. Its
+/// length must be aligned, and fit in the buffer.
 #[test]
 fn part_a_a_string_is_a_length_its_text_and_a_zero() {
     let text = |bytes: &[u8]| Buffer(bytes).text(0, WHAT).map(str::to_string);
@@ -133,9 +145,26 @@ fn part_a_a_string_is_a_length_its_text_and_a_zero() {
     }
     let got = Buffer(DATA).text(usize::MAX - 3, WHAT);
     expect_that("a string at position usize::MAX - 3 is rejected", "an error", got.is_err(), got);
+
+    let rule = "an empty string also needs its null terminator";
+    expect(rule, Err(Malformed::NoTerminator { what: WHAT, at: 4 }), text(&string(0, b"!")));
+    expect(rule, Err(Malformed::NoTerminator { what: WHAT, at: 4 }), text(&string(0, b"")));
+    let rule = "spaces and zero bytes at the ends of the text belong to it";
+    expect(rule, Ok(" a \0".to_string()), text(&string(4, b" a \0\0")));
+    let rule = "a text that ends in the middle of a character is not UTF-8";
+    expect(rule, Err(Malformed::NotText { what: WHAT, at: 5 }), text(&string(2, b"a\xc3\0")));
+    let got = text(&string(9, b"DATA\0"));
+    let is_outside = matches!(got, Err(Malformed::Outside { what: WHAT, .. }));
+    expect_that("a text that exceeds the buffer gives the error of `slice`", "Outside", is_outside, got);
+    let unaligned = Malformed::Unaligned { what: WHAT, at: 2, to: 4 };
+    expect("a string's length must be aligned", Err(unaligned), Buffer(&[0; 8]).text(2, WHAT));
+
+    let length = usize::from(u16::MAX) + 2;
+    let long = string(length as u32, &[vec![b'x'; length], vec![0]].concat());
+    expect("a string's length has 32 bits (bytes read)", Ok(length), text(&long).map(|read| read.len()));
 }
 
-/// A vector's elements are read in place, and four counts that exceed the buffer are rejected.
+/// A vector's elements are read in place. A count that is unaligned or exceeds the buffer is rejected.
 #[test]
 fn part_a_a_vector_is_a_length_and_its_numbers() {
     let bytes = [3_u32, 10, 20, 0xffff_fffe].map(u32::to_le_bytes).concat();
@@ -159,9 +188,16 @@ fn part_a_a_vector_is_a_length_and_its_numbers() {
     }
     let got = Buffer(&bytes).numbers(usize::MAX - 3, WHAT);
     expect_that("a vector at position usize::MAX - 3 is rejected", "an error", got.is_err(), got);
+
+    let got = Buffer(&bytes[..bytes.len() - 1]).numbers(0, WHAT);
+    let is_outside = matches!(got, Err(Malformed::Outside { what: WHAT, .. }));
+    expect_that("a vector whose last element lacks a byte is rejected", "Outside", is_outside, got);
+    let unaligned = Malformed::Unaligned { what: WHAT, at: 2, to: 4 };
+    expect("a vector's count must be aligned", Err(unaligned), Buffer(&[0; 8]).numbers(2, WHAT));
 }
 
-/// Vtables before and after their table are found, and nine malformed vtables are rejected.
+/// Vtables before and after their table are found, and each malformed vtable is rejected with the right
+/// error.
 #[test]
 fn part_a_a_table_says_where_its_vtable_is() {
     let layout = |at: usize, vtable: usize, size: usize| {
@@ -194,6 +230,44 @@ fn part_a_a_table_says_where_its_vtable_is() {
     expect_that("a root table outside the buffer is rejected", "an error", got.is_err(), got);
     let got = Table::root(Buffer(&[])).map(|table| table.at);
     expect_that("an empty buffer is rejected", "an error", got.is_err(), got);
+
+    // The root offset, 4, doubles as the size of a vtable at position 0.
+    let vtable_first = [4, 0, 0, 0, 4, 0, 0, 0];
+    let root = Table::root(Buffer(&vtable_first)).map(|table| table.vtable);
+    expect("a vtable may be at position 0", Ok(0), root);
+    for (position, size, expected) in [
+        (10, 4, "accepted"),
+        (8, 16, "accepted"),
+        (8, 18, "Outside"),
+        (-2, 4, "Outside"),
+        (24, 4, "Outside"),
+        (9, 4, "Unaligned"),
+        (8, 5, "OddVtable { at: 8, length: 5 }"),
+        (8, 2, "OddVtable { at: 8, length: 2 }"),
+    ] {
+        let verdict = match Table::root(Buffer(&with_vtable(position, size))) {
+            Ok(_) => text("accepted"),
+            Err(Malformed::Outside { .. }) => text("Outside"),
+            Err(Malformed::Unaligned { .. }) => text("Unaligned"),
+            Err(other) => text(format!("{other:?}")),
+        };
+        let rule = format!(
+            "each defect of a vtable has its own error (position {position}, size {size}, in a buffer of 24 bytes)"
+        );
+        expect(rule, text(expected), verdict);
+    }
+}
+
+/// Returns a buffer of 24 bytes whose root table is at position 4, and has its vtable at `position`. The
+/// vtable declares `size` bytes, if that position is in the buffer.
+fn with_vtable(position: i32, size: u16) -> Vec<u8> {
+    let table = 4_i32;
+    let mut bytes = [table.to_le_bytes(), (table - position).to_le_bytes()].concat();
+    bytes.resize(24, 0);
+    if (8..=22).contains(&position) {
+        bytes[position as usize..][..2].copy_from_slice(&size.to_le_bytes());
+    }
+    bytes
 }
 
 /// A field's position comes from its vtable entry; an entry that is 0 or missing means that it is absent.
@@ -215,6 +289,23 @@ fn part_a_a_field_is_where_the_vtable_says_or_absent() {
     let table = Table::root(Buffer(&bytes)).unwrap();
     expect("a field whose vtable entry is 0 is absent", Ok(None), table.field(0));
     expect("a field after an absent field is still found", Ok(Some(16)), table.field(1));
+
+    // A table at position 4 is followed by a vtable of 300 entries, which use all 16 bits.
+    let entries: Vec<u16> = (1..=300).map(|number| 200 * number).collect();
+    let mut bytes = [4_i32.to_le_bytes(), (-4_i32).to_le_bytes()].concat();
+    let vtable_size = 4 + 2 * entries.len() as u16;
+    let table_size = u16::MAX;
+    for value in [vtable_size, table_size].iter().chain(&entries) {
+        bytes.extend(value.to_le_bytes());
+    }
+    let table = Table::root(Buffer(&bytes)).unwrap();
+    for (id, entry) in (0..).zip(entries) {
+        let rule = format!(
+            "a field is at table + vtable entry, even outside the buffer (table at 4, field {id}, entry {entry})"
+        );
+        expect(rule, Ok(Some(4 + usize::from(entry))), table.field(id));
+    }
+    expect("the field after the last entry is absent (field 300)", Ok(None), table.field(300));
 }
 
 /// The hand-written reader reads both golden buffers without copying.
@@ -235,7 +326,8 @@ fn part_a_the_golden_buffers_are_read() {
     }
 }
 
-/// Absent scalars are 0, absent strings and vectors are `None`, and empty ones are present.
+/// Absent scalars are 0, absent strings and vectors are `None`, and empty ones are present, in every
+/// combination.
 #[test]
 fn part_a_an_absent_field_is_its_default() {
     let mut builder = FlatBufferBuilder::new();
@@ -264,6 +356,21 @@ fn part_a_an_absent_field_is_its_default() {
         Some(0),
         read.data.map(|data| data.iter().len()),
     );
+
+    // Each field is absent, empty or present, whatever the others are. The builder omits a scalar of 0.
+    for (seq_no, ts) in [(0, 0.0), (u32::MAX, 0.0), (0, -0.1), (1, f64::NAN)] {
+        for name in [None, Some(""), Some("wind")] {
+            for data in [None, Some(&[][..]), Some(&[7_u32, 0][..])] {
+                let mut builder = FlatBufferBuilder::new();
+                let name = name.map(|name| builder.create_string(name));
+                let data = data.map(|data| builder.create_vector(data));
+                let topic = Generated::create(&mut builder, &TopicArgs { seq_no, ts, name, data });
+                builder.finish(topic, None);
+
+                agrees(builder.finished_data());
+            }
+        }
+    }
 }
 
 /// Checks that the hand-written reader and the crate's verifier agree on `bytes`: both reject them, or both

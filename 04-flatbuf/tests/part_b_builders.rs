@@ -5,7 +5,9 @@ mod report;
 
 use flatbuf::generated::topic::my_pub_sub::{Topic as Generated, TopicArgs, root_as_topic};
 use flatbuf::sample::Sample;
-use flatbuf::station::generated::{Body as Kind, Message as Flat, Quality as FlatQuality, root_as_message};
+use flatbuf::station::generated::{
+    Body as Kind, Message as Flat, Quality as FlatQuality, Reading as FlatReading, root_as_message,
+};
 use flatbuf::station::message::{Body, Message, Quality, Reading};
 use flatbuf::station::write as station;
 use flatbuf::topic::read::to_sample;
@@ -14,11 +16,12 @@ use flatbuf::wire::backward::Backward;
 use flatbuf::wire::writer;
 use flatbuffers::FlatBufferBuilder;
 use golden::{DATA, END};
-use report::{expect_bytes, text};
+use report::{Text, expect_bytes, text};
 use simnet::rule::{expect, expect_ok, expect_that};
+use std::panic::catch_unwind;
 
-/// Returns 1,120 samples that combine default and non-default scalars with names and vectors of lengths that
-/// need every amount of padding.
+/// Returns 1,124 samples. Most combine default and non-default scalars with names and vectors of lengths that
+/// need every amount of padding, and the rest are the [`unusual_samples`].
 fn samples() -> Vec<Sample> {
     let mut samples = Vec::new();
     for seq_no in [0, 1, 1001, u32::MAX] {
@@ -30,7 +33,18 @@ fn samples() -> Vec<Sample> {
             }
         }
     }
+    samples.extend(unusual_samples());
     samples
+}
+
+/// Returns 4 samples whose values would not survive rounding, trimming, sorting or a length of one byte.
+fn unusual_samples() -> [Sample; 4] {
+    [
+        Sample { seq_no: 256, ts: 1e-300, name: " a\0b ".to_string(), data: vec![9, u32::MAX, 9, 9, 0] },
+        Sample { seq_no: u32::MAX, ts: 1_700_000_000.123_456, name: String::new(), data: vec![0, 0] },
+        Sample { ts: f64::NAN, ..Sample::numbered(1, &"x".repeat(300), 300) },
+        Sample { ts: -0.1, ..Sample::numbered(0, "END", 1) },
+    ]
 }
 
 /// Serializes `sample` with the crate's builder, as the reference for the expected bytes.
@@ -52,27 +66,25 @@ fn part_b_the_crate_lays_a_buffer_out_as_flatc_does() {
     }
 }
 
-/// Padding is minimal in eight cases, and the finished buffer has the largest alignment used.
+/// Padding is minimal for alignments from 1 to 16, and the finished buffer has the largest alignment used.
 #[test]
 fn part_b_padding_is_as_little_as_aligns_what_comes() {
-    for (existing, length, to, zeros) in [
-        (0, 4, 4, 0),
-        (1, 4, 4, 3),
-        (5, 3, 4, 0),
-        (5, 8, 8, 3),
-        (8, 8, 8, 0),
-        (3, 2, 4, 3),
-        (7, 1, 8, 0),
-        (4, 8, 8, 4),
-    ] {
-        let mut buffer = Backward::default();
-        buffer.put(&vec![1; existing]);
-        buffer.pad(length, to);
-        let rule = format!(
-            "after {existing} bytes, pad(length: {length}, to: {to}) adds the fewest zeros that align what follows (number of zeros)"
-        );
-        expect(rule, zeros, buffer.place() - existing);
+    for to in [4_usize, 8, 1, 2, 16] {
+        for existing in 0..=to {
+            for length in 0..=to + 1 {
+                let mut buffer = Backward::default();
+                buffer.put(&vec![1; existing]);
+                buffer.pad(length, to);
+
+                let zeros = (existing + length).next_multiple_of(to) - (existing + length);
+                let rule = format!(
+                    "after {existing} bytes, pad(length: {length}, to: {to}) adds the fewest zeros that align what follows (number of zeros)"
+                );
+                expect(rule, zeros, buffer.place() - existing);
+            }
+        }
     }
+
     let mut buffer = Backward::default();
     buffer.number(1.0_f64.to_le_bytes());
     buffer.number(2_u32.to_le_bytes());
@@ -80,9 +92,18 @@ fn part_b_padding_is_as_little_as_aligns_what_comes() {
     let whole = buffer.finish(root);
     let rule = "`pad` records the largest alignment, so that `finish` aligns the whole buffer";
     expect_that(rule, "a length that is a multiple of 8", whole.len() % 8 == 0, whole.len());
+
+    // The largest alignment comes neither first nor last.
+    let mut buffer = Backward::default();
+    buffer.number(1_u16.to_le_bytes());
+    buffer.number(2.0_f64.to_le_bytes());
+    buffer.number(3_u32.to_le_bytes());
+    let root = buffer.number(4_u32.to_le_bytes());
+    let whole = buffer.finish(root);
+    expect_that(rule, "a length that is a multiple of 8", whole.len() % 8 == 0, whole.len());
 }
 
-/// A written offset is aligned, and points to its target.
+/// A written offset is aligned with minimal padding, and points to its target.
 #[test]
 fn part_b_an_offset_leads_to_its_place() {
     let mut buffer = Backward::default();
@@ -102,18 +123,35 @@ fn part_b_an_offset_leads_to_its_place() {
         offset_place % 4 == 0,
         offset_place,
     );
+
+    // The gap between the offset and its target needs each amount of padding, or more than 16 bits.
+    for gap in [0, 1, 2, 3, 4, 70_000_usize] {
+        let mut buffer = Backward::default();
+        let target = buffer.number(7_u32.to_le_bytes());
+        buffer.put(&vec![1; gap]);
+        let offset_place = buffer.offset(target);
+        let bytes = buffer.finish(offset_place);
+
+        let distance = gap.next_multiple_of(4) + 4;
+        let rule =
+            format!("an offset has minimal padding, and points to its target across {gap} other bytes");
+        expect(format!("{rule} (its place)"), target + distance, offset_place);
+        expect_bytes(rule, &(distance as u32).to_le_bytes(), &bytes[bytes.len() - offset_place..][..4]);
+    }
 }
 
 /// Strings and vectors start with an aligned length; strings are null-terminated, and elements are in order.
 #[test]
 fn part_b_strings_and_vectors_have_their_length_before_them() {
-    for text in ["", "END", "DATA", "topic", "é"] {
+    let long = "x".repeat(usize::from(u16::MAX) + 2);
+    for text in ["", "END", "DATA", "topic", "é", " a\0", long.as_str()] {
+        let shown: String = text.chars().take(20).collect();
         let mut buffer = Backward::default();
         let place = buffer.text(text);
         let bytes = buffer.finish(place);
         let at = bytes.len() - place;
         let expected = [&(text.len() as u32).to_le_bytes(), text.as_bytes(), b"\0"].concat();
-        let rule = format!("the string {text:?} is stored as its length, its bytes and a null terminator");
+        let rule = format!("the string {shown:?} is stored as its length, its bytes and a null terminator");
         expect_bytes(rule, expected.as_slice(), &bytes[at..at + expected.len()]);
         expect_that(
             "a string's length is 4-byte-aligned",
@@ -121,7 +159,7 @@ fn part_b_strings_and_vectors_have_their_length_before_them() {
             place % 4 == 0,
             place,
         );
-        let rule = format!("the padding of the string {text:?} is as short as possible (its place)");
+        let rule = format!("the padding of the string {shown:?} is as short as possible (its place)");
         expect(rule, expected.len().next_multiple_of(4), place);
     }
     let mut buffer = Backward::default();
@@ -141,6 +179,12 @@ fn part_b_strings_and_vectors_have_their_length_before_them() {
     let expected = [1, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 1];
     let rule = format!("{rule} (the vector [7] after 13 bytes)");
     expect_bytes(rule, &expected, &bytes[bytes.len() - place..][..expected.len()]);
+
+    let mut buffer = Backward::default();
+    buffer.put(&[1]);
+    expect("an empty vector is aligned too (its place after 1 byte)", 4 + 4, buffer.numbers(&[]));
+    buffer.put(&[1]);
+    expect("an empty string is aligned too (its place after 9 bytes)", 12 + 4, buffer.text(""));
 }
 
 /// A vtable has its own size, the table's size, and an entry per field that is 0 for an absent field.
@@ -166,6 +210,26 @@ fn part_b_a_vtable_says_how_far_into_the_table_each_field_is() {
         expected,
         numbers,
     );
+
+    // The table's 400 bytes of fields have the places 4 to 400, so the table's own place is 404.
+    for (places, expected) in [
+        (&[][..], &[4_u16, 404][..]),
+        (&[0, 0][..], &[8, 404, 0, 0][..]),
+        (&[0, 4, 400, 0][..], &[12, 404, 0, 400, 4, 0][..]),
+    ] {
+        let mut buffer = Backward::default();
+        let end = buffer.place();
+        buffer.put(&[1; 400]);
+        let table = buffer.vtable(end, places);
+        let vtable = buffer.place();
+        let bytes = buffer.finish(table);
+
+        let expected: Vec<u8> = expected.iter().flat_map(|value| value.to_le_bytes()).collect();
+        let rule = format!(
+            "a vtable has its size, the table's size and an entry for every field (table at place 404, fields at {places:?})"
+        );
+        expect_bytes(rule, &expected, &bytes[bytes.len() - vtable..bytes.len() - table]);
+    }
 }
 
 /// The hand-written writer reproduces both golden buffers byte for byte.
@@ -180,7 +244,7 @@ fn part_b_what_is_written_by_hand_is_what_flatc_writes() {
     }
 }
 
-/// The hand-written writer and the crate's builder produce the same bytes for 1,120 samples.
+/// The hand-written writer and the crate's builder produce the same bytes for 1,124 samples.
 #[test]
 fn part_b_by_hand_and_by_the_crate_all_bytes_are_the_same() {
     for sample in samples() {
@@ -189,7 +253,7 @@ fn part_b_by_hand_and_by_the_crate_all_bytes_are_the_same() {
     }
 }
 
-/// One reused builder writes 1,120 samples that read back unchanged.
+/// One reused builder writes 1,124 samples that read back unchanged.
 #[test]
 fn part_b_a_sample_is_written_with_the_builder() {
     let mut writer = Writer::default();
@@ -239,7 +303,7 @@ fn part_b_the_builder_keeps_its_memory() {
     expect_bytes("a short buffer contains nothing of a longer previous one", END, &small);
 }
 
-/// An absent name or vector is converted to an empty one.
+/// An absent name or vector is converted to an empty one, and every other field is copied unchanged.
 #[test]
 fn part_b_what_is_absent_becomes_empty() {
     let mut builder = FlatBufferBuilder::new();
@@ -253,6 +317,29 @@ fn part_b_what_is_absent_becomes_empty() {
     );
     let read = to_sample(&root_as_topic(DATA).unwrap());
     expect("fields that are present are copied", golden::data(), read);
+
+    for sample in unusual_samples() {
+        let read = to_sample(&root_as_topic(&reference_bytes(&sample)).unwrap());
+        // The samples are compared as text, because NaN is not equal to itself.
+        expect("fields that are present are copied", text(sample.to_string()), text(read.to_string()));
+    }
+
+    for (name, data) in [(Some("wind"), None), (None, Some([7_u32, 0]))] {
+        let mut builder = FlatBufferBuilder::new();
+        let fields = TopicArgs {
+            seq_no: 3,
+            ts: 1.5,
+            name: name.map(|name| builder.create_string(name)),
+            data: data.map(|data| builder.create_vector(&data)),
+        };
+        let topic = Generated::create(&mut builder, &fields);
+        builder.finish(topic, None);
+
+        let read = to_sample(&root_as_topic(builder.finished_data()).unwrap());
+        let name = name.unwrap_or_default().to_string();
+        let data = data.map(Vec::from).unwrap_or_default();
+        expect("an absent field does not affect the others", Sample { seq_no: 3, ts: 1.5, name, data }, read);
+    }
 }
 
 /// Verifies a station buffer and returns a view of it, using only generated code.
@@ -295,7 +382,64 @@ fn part_b_a_station_says_one_of_everything() {
     );
 }
 
-/// Each union member is written with its tag and contents, and a missing body with the tag NONE.
+/// In 40 messages that combine each kind of body with absent, empty and zero fields, every field and the file
+/// identifier are written.
+#[test]
+fn part_b_station_fields_are_independent() {
+    for message in golden::station_messages() {
+        let bytes = station::write(&message);
+        let view = flat(&bytes);
+
+        let rule = |field: &str| format!("{field} is written as it is, for {message:?}");
+        expect_bytes(rule("the file identifier"), b"STN1", &bytes[4..8]);
+        expect(rule("`seq_no`"), message.seq_no, view.seq_no());
+        expect(rule("`ts`"), message.ts, view.ts());
+        expect(rule("`station`"), message.station.as_str(), view.station());
+        expect(rule("`battery_percent`"), message.battery_percent, view.battery_percent());
+        expect(
+            rule("`position` (latitude, longitude, height)"),
+            message.position.map(|at| (at.latitude, at.longitude, at.height_m)),
+            view.position().map(|at| (at.latitude(), at.longitude(), at.height_m())),
+        );
+        expect_body(&rule("`body`"), message.body.as_ref(), &view);
+    }
+}
+
+/// Checks that the union in `view` holds `body`. An empty list of readings may be absent.
+fn expect_body(rule: &str, body: Option<&Body>, view: &Flat<'_>) {
+    match body {
+        None => expect(rule, Kind::NONE, view.body_type()),
+        Some(Body::Readings(readings)) => {
+            let expected: Vec<Text> = readings.iter().map(describe_reading).collect();
+            let written: Option<Vec<Text>> = view
+                .body_as_readings()
+                .map(|table| table.readings().into_iter().flatten().map(describe_table).collect());
+            expect(rule, Some(expected), written);
+        }
+        Some(Body::Alarm { text: description, cause }) => {
+            let written = view.body_as_alarm().map(|alarm| (alarm.text(), alarm.cause().map(describe_table)));
+            expect(rule, Some((description.as_str(), cause.as_ref().map(describe_reading))), written);
+        }
+        Some(Body::Goodbye { reason }) => {
+            expect(rule, Some(reason.as_deref()), view.body_as_goodbye().map(|goodbye| goodbye.reason()));
+        }
+        Some(Body::Unknown(_)) => unreachable!("an unknown body cannot be written"),
+    }
+}
+
+fn describe_reading(reading: &Reading) -> Text {
+    let Reading { sensor, value, quality, parts } = reading;
+    text(format!("sensor {sensor}: {value:?}, {quality:?}, {} parts", parts.len()))
+}
+
+/// Describes a written reading in the format of [`describe_reading`].
+fn describe_table(table: FlatReading<'_>) -> Text {
+    let parts = table.parts().into_iter().flatten().count();
+    text(format!("sensor {}: {:?}, {:?}, {parts} parts", table.sensor(), table.value(), table.quality()))
+}
+
+/// Each union member is written with its tag and contents, and a missing body with the tag NONE. An unknown
+/// body causes a panic.
 #[test]
 fn part_b_each_member_of_the_union_is_written_as_itself() {
     let alarm = station::write(&golden::alarm());
@@ -327,9 +471,13 @@ fn part_b_each_member_of_the_union_is_written_as_itself() {
     let bytes = station::write(&with_reason);
     let read = flat(&bytes).body_as_goodbye().and_then(|goodbye| goodbye.reason().map(str::to_string));
     expect("the reason of a `Goodbye` is written", Some("dusk".to_string()), read);
+
+    let unknown = Message { body: Some(Body::Unknown(9)), ..Message::default() };
+    let written = catch_unwind(|| station::write(&unknown));
+    expect_that("`Body::Unknown` cannot be written", "a panic", written.is_err(), text("a buffer"));
 }
 
-/// An optional scalar of 0 is written, and absent fields and defaults are omitted.
+/// An optional scalar is written whatever its value, even 0, and absent fields and defaults are omitted.
 #[test]
 fn part_b_zero_and_absent_are_two_things() {
     let with = |battery_percent| Message { battery_percent, ..golden::goodbye() };
@@ -341,6 +489,7 @@ fn part_b_zero_and_absent_are_two_things() {
     );
     expect("a battery level of None stays absent", None, battery(&with(None)));
     expect("a battery level of 100 is written", Some(100), battery(&with(Some(100))));
+    expect("the writer does not validate the battery level", Some(255), battery(&with(Some(255))));
     let without_position = station::write(&golden::goodbye());
     expect_that(
         "a position of None stays absent",

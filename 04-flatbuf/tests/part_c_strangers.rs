@@ -7,14 +7,15 @@ mod report;
 use flatbuf::anatomy::dissect::dissect;
 use flatbuf::anatomy::print::lines;
 use flatbuf::gate::{Gate, GateError, LONGEST_FRAME};
-use flatbuf::generated::topic::my_pub_sub::root_as_topic;
+use flatbuf::generated::topic::my_pub_sub::{Topic, TopicArgs, root_as_topic};
 use flatbuf::limits::{Limits, Refusal};
 use flatbuf::sample::Sample;
 use flatbuf::schema;
 use flatbuf::stamp::{nanoseconds, stamp};
 use flatbuf::station::generated as flat;
-use flatbuf::station::message::{Body, Message, Quality};
+use flatbuf::station::message::{Body, Message, Position, Quality, Reading};
 use flatbuf::station::read::{identified, read};
+use flatbuf::station::write::write;
 use flatbuf::topic::read as topic;
 use flatbuf::wire::reader;
 use flatbuffers::{FlatBufferBuilder, InvalidFlatbuffer, VerifierOptions};
@@ -125,7 +126,8 @@ fn invalid(got: Result<impl Sized, Refusal>) -> Option<InvalidFlatbuffer> {
     }
 }
 
-/// The limits on tables and apparent size scale with the buffer's length, without overflow.
+/// The verifier's options follow `Limits`, and those on tables and apparent size scale with the buffer's
+/// length, without overflow.
 #[test]
 fn part_c_limits_follow_from_the_length() {
     let limits = Limits { longest: 1 << 20, depth: 5, looks: 16 };
@@ -146,6 +148,21 @@ fn part_c_limits_follow_from_the_length() {
         usize::MAX,
         huge.options(1000).max_apparent_size,
     );
+
+    for (depth, looks) in [(1, 2), (100, 40)] {
+        let limits = Limits { longest: 5000, depth, looks };
+        let expected = VerifierOptions {
+            max_depth: depth,
+            max_tables: 12 / 4,
+            max_apparent_size: 12 * looks,
+            ignore_missing_null_terminator: false,
+        };
+        expect(
+            format!("the options for a buffer of 12 bytes follow {limits:?}"),
+            expected,
+            limits.options(12),
+        );
+    }
 }
 
 /// A 2 KiB buffer that describes 40^5 tables is rejected early, and 1000 legitimate readings are accepted.
@@ -184,9 +201,43 @@ fn part_c_a_small_buffer_does_not_make_much_work() {
     // The limits must not reject a legitimate buffer: 1000 readings that share a vtable.
     let mut legitimate = golden::readings();
     legitimate.body = Some(Body::Readings((0..1000).map(|number| golden::reading(number, 0.5)).collect()));
-    let bytes = flatbuf::station::write::write(&legitimate);
+    let bytes = write(&legitimate);
     let got = read(&bytes, &limits());
     expect("a valid buffer with 1000 readings is accepted", Ok(legitimate), got);
+}
+
+/// A `Topic` is verified with the caller's limits for its own length, and one without any fields is accepted.
+#[test]
+fn part_c_topics_are_verified_within_the_limits() {
+    // The name points to the vector, so the verifier visits 100 of its 400 bytes twice.
+    let mut builder = FlatBufferBuilder::new();
+    let data = builder.create_vector(&[0_u32; 100]);
+    let name = flatbuffers::WIPOffset::new(data.value());
+    let fields = TopicArgs { name: Some(name), data: Some(data), ..TopicArgs::default() };
+    let root = Topic::create(&mut builder, &fields);
+    builder.finish(root, None);
+    let bytes = builder.finished_data();
+
+    let verdict = |limits: Limits| topic::read(bytes, &limits).map(drop);
+    let invalid = |why| Err(Refusal::Invalid { length: bytes.len(), why });
+    let rule = "the verifier runs with `limits.options` for the buffer's length";
+    expect(format!("{rule} (looks 2)"), Ok(()), verdict(Limits { looks: 2, ..limits() }));
+    expect(
+        format!("{rule} (looks 1, and two offsets share a target)"),
+        invalid(InvalidFlatbuffer::ApparentSizeTooLarge),
+        verdict(Limits { looks: 1, ..limits() }),
+    );
+    expect(
+        format!("{rule} (depth 0)"),
+        invalid(InvalidFlatbuffer::DepthLimitReached),
+        verdict(Limits { depth: 0, ..limits() }),
+    );
+
+    let mut builder = FlatBufferBuilder::new();
+    let root = Topic::create(&mut builder, &TopicArgs::default());
+    builder.finish(root, None);
+    let got = topic::read(builder.finished_data(), &limits()).map(drop);
+    expect("a `Topic` without any fields is valid", Ok(()), got);
 }
 
 /// Nested tables are accepted up to the depth limit, and rejected beyond it.
@@ -364,7 +415,8 @@ fn frame_lengths(mut bytes: &[u8]) -> Vec<u64> {
     lengths
 }
 
-/// The gate cuts oversized messages and stops at invalid headers, however the bytes are split.
+/// Each message is cut to the budget without affecting the next, and four invalid headers stop the gate, for
+/// nine chunk sizes each.
 #[test]
 fn part_c_no_frame_that_is_too_long_passes_however_it_is_cut() {
     let before =
@@ -392,6 +444,31 @@ fn part_c_no_frame_that_is_too_long_passes_however_it_is_cut() {
             "a message of 100 frames of 10 bytes, each charged 64 bytes",
             [frame(1, 10, 10).repeat(99), frame(0, 10, 10)].concat(),
             [frame(1, 10, 10).repeat(16), frame(0, 0, 0)].concat(),
+        ),
+        (
+            "a message whose first frame exceeds the budget, then a frame of 1100 bytes",
+            [frame(1, 1100, 1100), frame(1, 10, 10), frame(0, 10, 10), frame(0, 1100, 1100)].concat(),
+            [frame(1, 1001, 1001), frame(0, 0, 0), frame(0, 1001, 1001)].concat(),
+        ),
+        (
+            "a message whose first frame uses exactly the budget",
+            [frame(1, 1001, 1001), frame(1, 0, 0), frame(0, 10, 10)].concat(),
+            [frame(1, 1001, 1001), frame(0, 0, 0)].concat(),
+        ),
+        (
+            "a message whose first frame leaves 1 byte of the budget",
+            [frame(1, 1000, 1000), frame(1, 10, 10), frame(1, 10, 10), frame(0, 10, 10)].concat(),
+            [frame(1, 1000, 1000), frame(1, 1, 1), frame(0, 0, 0)].concat(),
+        ),
+        (
+            "a message of an empty frame, charged 64 bytes, and a frame of 1000 bytes",
+            [frame(1, 0, 0), frame(0, 1000, 1000)].concat(),
+            [frame(1, 0, 0), frame(0, 1001 - 64, 1001 - 64)].concat(),
+        ),
+        (
+            "an empty message, then two frames of 1100 bytes that are messages of their own",
+            [frame(0, 0, 0), frame(0, 1100, 1100).repeat(2)].concat(),
+            [frame(0, 0, 0), frame(0, 1001, 1001).repeat(2)].concat(),
         ),
     ] {
         let [all, expected] =
@@ -465,9 +542,17 @@ fn part_c_a_buffer_of_another_schema_is_refused() {
 
     let escaped = Refusal::Identifier { found: r#""S\n\xff1""#.to_string(), expected: "STN1" };
     expect("the identifier in the error is escaped", Err(escaped), identified(b"STN1S\n\xff1"));
+
+    expect("8 bytes are enough for a file identifier", Ok(()), identified(b"\0\0\0\0STN1"));
+    for other in ["XTN1", "SXN1", "STX1", "stn1", "\0\0\0\0"] {
+        let got = identified(format!("STN1{other}STN1").as_bytes());
+        let rule = format!("each of bytes 4 to 7 must match exactly (identifier {other:?})");
+        expect_that(rule, "Err(Identifier { .. })", matches!(got, Err(Refusal::Identifier { .. })), got);
+    }
 }
 
-/// Timestamps, positions, battery levels and readings are validated, in 17 invalid and boundary cases.
+/// Timestamps, positions, battery levels and readings are validated, at their boundaries and with each kind
+/// of body. Valid messages are read unchanged.
 #[test]
 fn part_c_what_cannot_be_is_refused_though_the_bytes_are_right() {
     for (bytes, value) in
@@ -483,10 +568,12 @@ fn part_c_what_cannot_be_is_refused_though_the_bytes_are_right() {
         Err(Refusal::Value { field, .. }) => invalid_field(field),
         Err(other) => text(format!("{other:?}")),
     };
-    for ts in [f64::NAN, f64::INFINITY, -1.0, 1e300] {
+    for ts in [f64::NAN, f64::INFINITY, -1.0, -0.5, 1.9e10, 1e300] {
         let modified = modified_station(|fields| fields.ts = ts);
         expect(format!("the timestamp {ts:?} is invalid"), invalid_field("ts"), verdict(&modified));
     }
+    let late = modified_station(|fields| fields.ts = 1.8e10);
+    expect("every timestamp that `nanoseconds` accepts is valid (1.8e10)", accepted(), verdict(&late));
     for (percent, expected) in [(100, None), (101, Some("battery_percent")), (255, Some("battery_percent"))] {
         let modified = modified_station(|fields| fields.battery_percent = Some(percent));
         expect(
@@ -499,6 +586,13 @@ fn part_c_what_cannot_be_is_refused_though_the_bytes_are_right() {
     for (latitude, longitude, height_m, expected) in [
         (90.0, 180.0, 0.0, None),
         (-90.0, -180.0, -400.0, None),
+        (0.0, 0.0, f32::MAX, None),
+        (0.0, 0.0, f32::MIN, None),
+        (90.000_000_001, 0.0, 0.0, Some("latitude")),
+        (-90.000_000_001, 10.0, 5.0, Some("latitude")),
+        (90.0, 180.000_000_001, 5.0, Some("longitude")),
+        (-10.0, -180.000_000_001, -5.0, Some("longitude")),
+        (10.0, -20.0, f32::NAN, Some("height_m")),
         (90.1, 0.0, 0.0, Some("latitude")),
         (-91.0, 0.0, 0.0, Some("latitude")),
         (f64::NAN, 0.0, 0.0, Some("latitude")),
@@ -524,20 +618,67 @@ fn part_c_what_cannot_be_is_refused_though_the_bytes_are_right() {
     expect("a reading of NaN is invalid", invalid_field("value"), verdict(&modified));
 
     let alarm = Body::Alarm { text: "x".to_string(), cause: Some(golden::reading(1, f64::NAN)) };
-    let bytes = flatbuf::station::write::write(&Message { body: Some(alarm), ..golden::goodbye() });
+    let bytes = write(&Message { body: Some(alarm), ..golden::goodbye() });
     expect("an alarm whose cause is a reading of NaN is invalid", invalid_field("value"), verdict(&bytes));
     let goodbye =
         Message { body: Some(Body::Goodbye { reason: Some("dusk".to_string()) }), ..golden::goodbye() };
-    let bytes = flatbuf::station::write::write(&goodbye);
+    let bytes = write(&goodbye);
     expect("the reason of a `Goodbye` is read", Ok(goodbye), read(&bytes, &limits()));
+
+    let beyond_the_pole = Position { latitude: 91.0, longitude: 0.0, height_m: 0.0 };
+    for valid in golden::station_messages() {
+        for (field, message) in [
+            ("ts", Message { ts: -1.0, ..valid.clone() }),
+            ("battery_percent", Message { battery_percent: Some(101), ..valid.clone() }),
+            ("latitude", Message { position: Some(beyond_the_pole), ..valid.clone() }),
+        ] {
+            let rule = format!("a field is validated whatever the other fields are, in {message:?}");
+            expect(rule, invalid_field(field), verdict(&write(&message)));
+        }
+    }
+
+    let not_a_number = golden::reading(1, f64::NAN);
+    let mean = Reading { parts: vec![not_a_number.clone()], ..golden::reading(2, 1.0) };
+    for body in [
+        Body::Readings(vec![golden::reading(3, 1.0), not_a_number, golden::reading(4, 1.0)]),
+        Body::Readings(vec![golden::reading(3, 1.0), mean.clone()]),
+        Body::Alarm { text: String::new(), cause: Some(mean) },
+    ] {
+        let rule = format!("one invalid reading makes the whole message invalid, in {body:?}");
+        let bytes = write(&Message { body: Some(body), ..golden::goodbye() });
+        expect(rule, invalid_field("value"), verdict(&bytes));
+    }
+}
+
+/// 40 valid messages with absent, empty and zero fields are read unchanged, and an absent vector of readings
+/// is read as an empty one.
+#[test]
+fn part_c_station_messages_read_back_unchanged() {
+    for message in golden::station_messages() {
+        let got = read(&write(&message), &limits());
+        expect("a valid message is read as it was written", Ok(message), got);
+    }
+
+    let mut builder = FlatBufferBuilder::new();
+    let station = builder.create_string("odd");
+    let table = flat::Readings::create(&mut builder, &flat::ReadingsArgs { readings: None });
+    let bytes = finish(builder, station, flat::Body::Readings, table.as_union_value());
+    let body = read(&bytes, &limits()).map(|message| message.body);
+    expect("`Readings` without its vector has no readings", Ok(Some(Body::Readings(Vec::new()))), body);
 }
 
 /// Union tags and enum values from a newer schema are read as unknown.
 #[test]
 fn part_c_what_is_not_known_yet_is_read_as_unknown() {
     let body = |bytes: &[u8]| read(bytes, &limits()).map(|message| message.body);
-    let modified = modified_station(|fields| fields.body_type = flat::Body(9));
-    expect("an unknown union tag is read as `Body::Unknown`", Ok(Some(Body::Unknown(9))), body(&modified));
+    for tag in [9, flat::Body::ENUM_MAX + 1, u8::MAX] {
+        let modified = modified_station(|fields| fields.body_type = flat::Body(tag));
+        expect(
+            "an unknown union tag is read as `Body::Unknown`",
+            Ok(Some(Body::Unknown(tag))),
+            body(&modified),
+        );
+    }
     let none = modified_station(|fields| {
         fields.body_type = flat::Body::NONE;
         fields.body = None;
@@ -548,6 +689,9 @@ fn part_c_what_is_not_known_yet_is_read_as_unknown() {
         (1, Quality::Good),
         (2, Quality::Doubtful),
         (3, Quality::Unknown),
+        (4, Quality::Unknown),
+        (5, Quality::Unknown),
+        (129, Quality::Unknown),
         (255, Quality::Unknown),
     ] {
         let modified = with_reading(&flat::ReadingArgs {
@@ -566,7 +710,7 @@ fn part_c_what_is_not_known_yet_is_read_as_unknown() {
     }
 }
 
-/// Timestamps convert to within 500 ns, and seven invalid ones give `None`.
+/// Timestamps convert to within 500 ns, and nine invalid ones give `None`.
 #[test]
 fn part_c_a_stamp_may_be_no_time() {
     for time in [0, 1, 999_999_999, 1_000_000_000, 1_700_000_000_250_000_000, 4_000_000_000_123_456_789] {
@@ -580,7 +724,11 @@ fn part_c_a_stamp_may_be_no_time() {
         );
     }
     expect("the timestamp 1.5 is converted exactly", Some(1_500_000_000), nanoseconds(1.5));
-    for wrong in [f64::NAN, f64::INFINITY, f64::NEG_INFINITY, -0.001, -1e300, 1e300, 2e10] {
+    // `u64::MAX` nanoseconds are about 18,446,744,073.7 s.
+    let just_too_late = 18_446_744_073.9;
+    for wrong in
+        [f64::NAN, f64::INFINITY, f64::NEG_INFINITY, -0.001, -1e-12, -1e300, 1e300, 2e10, just_too_late]
+    {
         expect(format!("the timestamp {wrong:?} is invalid"), None, nanoseconds(wrong));
     }
     let sample = Sample::default();
@@ -592,4 +740,6 @@ fn part_c_a_stamp_may_be_no_time() {
         late.is_some(),
         late,
     );
+    let is_near = late.is_some_and(|late| late.abs_diff(18_000_000_000_000_000_000) <= 500);
+    expect_that("a late timestamp is converted too (1.8e10 s)", "1.8e19 ns, give or take 500", is_near, late);
 }

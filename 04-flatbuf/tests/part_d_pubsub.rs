@@ -6,6 +6,7 @@ mod raw_peer;
 mod report;
 
 use bytes::Bytes;
+use flatbuf::generated::topic::my_pub_sub::{Topic, TopicArgs, root_as_topic};
 use flatbuf::limits::{Limits, Refusal};
 use flatbuf::pubsub::publisher::{Plan, PublishError, Publisher};
 use flatbuf::pubsub::stream::{Heard, Stream};
@@ -16,6 +17,7 @@ use flatbuf::topic::read::to_sample;
 use flatbuf::topic::write::Writer;
 use harness::{ANY_PORT, ClosedPort, TIMEOUT, Tasks, await_or_task_panic, run_test, timed_out, waiting};
 use report::{Text, text};
+use simnet::random::{Purpose, Random};
 use simnet::rule::{expect, expect_ok, expect_that};
 use std::cell::Cell;
 use std::time::Duration;
@@ -32,11 +34,18 @@ fn written(sample: &Sample) -> Vec<u8> {
 
 /// Builds a sample's buffer with generated code only, so that it does not depend on the student's writer.
 fn generated_buffer(seq_no: u32, name: &str) -> Vec<u8> {
-    use flatbuf::generated::topic::my_pub_sub::{Topic, TopicArgs};
     let mut builder = flatbuffers::FlatBufferBuilder::new();
     let name = Some(builder.create_string(name));
     let data = Some(builder.create_vector(&[seq_no]));
     let topic = Topic::create(&mut builder, &TopicArgs { seq_no, ts: 1.0, name, data });
+    builder.finish(topic, None);
+    builder.finished_data().to_vec()
+}
+
+/// Builds the buffer of a sample that has neither a name nor data.
+fn bare_buffer(seq_no: u32, ts: f64) -> Vec<u8> {
+    let mut builder = flatbuffers::FlatBufferBuilder::new();
+    let topic = Topic::create(&mut builder, &TopicArgs { seq_no, ts, name: None, data: None });
     builder.finish(topic, None);
     builder.finished_data().to_vec()
 }
@@ -86,6 +95,73 @@ fn part_d_what_is_missing_is_counted_and_the_end_is_told() {
     let rule = "an END whose number is too small has no gap, and is not a restart (samples 0..5, then END numbered 2)";
     expect(rule, Heard::End { missed: 0 }, stream.hear(2, END));
     expect(rule, counters(5, 0, 0, 0), counters(stream.received, stream.missed, stream.again, stream.odd));
+}
+
+/// In 100 random streams with gaps and restarts, each message reports its own gap, and no counter loses its
+/// earlier counts. A repeated number is a restart.
+#[test]
+fn part_d_counters_add_up_across_restarts() {
+    for seed in 0..100 {
+        let mut random = Random::new(seed, Purpose::Workload);
+        let mut stream = Stream::default();
+        let mut numbers = Vec::new();
+        let mut next = 0_u64;
+        let mut missed = 0;
+        let mut restarts = 0;
+        // The subscriber has already rejected a message, and seen an outlier.
+        stream.refused = 1;
+        stream.odd = 1;
+
+        for _ in 0..5 {
+            let mut gap: u64 = *random.pick(&[0, 1, 8, 100_000]);
+            if next > 0 && *random.pick(&[false, true]) {
+                gap = gap.min(next - 2);
+                next = 0;
+                restarts += 1;
+            }
+            missed += gap;
+            next += gap;
+
+            // Two consecutive samples follow each jump, so that the jump is not taken for a corrupt number.
+            for gap in [gap, 0] {
+                let name = *random.pick(&["DATA", "", "end", "THE END"]);
+                let heard = stream.hear(next as u32, name);
+                numbers.push(next);
+                next += 1;
+
+                let history = format!("samples {numbers:?}, the last named {name:?}");
+                let rule =
+                    format!("a sample reports its own gap, counted from 0 after a restart ({history})");
+                expect(rule, Heard::Sample { missed: gap }, heard);
+                expect(
+                    format!("the counters add up across gaps and restarts ({history})"),
+                    counters(numbers.len() as u64, missed, restarts, 1),
+                    counters(stream.received, stream.missed, stream.again, stream.odd),
+                );
+            }
+        }
+
+        let gap = *random.pick(&[0, 1, 8]);
+        let end = next + gap + 1;
+        let rule =
+            format!("END reports its own gap, and adds it (samples {numbers:?}, then END numbered {end})");
+        expect(&rule, Heard::End { missed: gap }, stream.hear(end as u32, END));
+        let expected = progress(numbers.len() as u64, missed + gap, true);
+        expect(&rule, expected, progress(stream.received, stream.missed, stream.ended));
+        expect(format!("counting samples leaves `refused` alone (samples {numbers:?})"), 1, stream.refused);
+    }
+
+    for numbers in [&[0, 0][..], &[0, 1, 1][..], &[u32::MAX - 1, u32::MAX, 0][..]] {
+        let mut stream = Stream::default();
+        for number in numbers {
+            stream.hear(*number, "DATA");
+        }
+        expect(
+            format!("every number below `next` is a restart (restarts after {numbers:?})"),
+            1,
+            stream.again,
+        );
+    }
 }
 
 /// END as the first message, and the largest sequence numbers, are counted without overflow.
@@ -147,7 +223,8 @@ fn part_d_a_restart_or_a_wrong_number_costs_no_more_than_itself() {
     }
 }
 
-/// A message of one frame is returned without a copy, and a message of two is rejected.
+/// A message of one frame is returned without a copy, and a longer one is rejected with its number of frames,
+/// including empty ones.
 #[test]
 fn part_d_a_message_is_one_frame_as_it_lies() {
     let buffer = Bytes::from(golden::DATA.to_vec());
@@ -158,6 +235,17 @@ fn part_d_a_message_is_one_frame_as_it_lies() {
     let mut two = ZmqMessage::from(buffer.clone());
     two.push_back(buffer);
     expect("a message of two frames is rejected", Err(Refusal::Frames(2)), only_frame(two));
+
+    let got = only_frame(ZmqMessage::from(Bytes::new()));
+    expect("a message of one empty frame is accepted", Ok(Bytes::new()), got);
+    for frames in [&["", "a"][..], &["a", ""][..], &["a", "b", "c"][..]] {
+        let mut message = ZmqMessage::from(frames[0]);
+        for frame in &frames[1..] {
+            message.push_back(Bytes::from(*frame));
+        }
+        let rule = format!("the error counts every frame, even an empty one (frames {frames:?})");
+        expect(rule, Err(Refusal::Frames(frames.len())), only_frame(message));
+    }
 }
 
 /// Subscribes to `endpoint` and passes each event to `on_event`, until the stream ends. The clock always
@@ -170,9 +258,18 @@ async fn follow(endpoint: &str, on_event: impl FnMut(Told<'_>)) -> Result<Stream
 async fn follow_with_clock(
     endpoint: &str,
     now: impl Fn() -> u64,
-    mut on_event: impl FnMut(Told<'_>),
+    on_event: impl FnMut(Told<'_>),
 ) -> Result<Stream, SubscribeError> {
     let mut subscriber = Subscriber::connect(endpoint, Limits::default(), TIMEOUT).await?;
+    follow_connected(&mut subscriber, now, on_event).await
+}
+
+/// Calls `follow` on a connected subscriber, and fails the test if it times out.
+async fn follow_connected(
+    subscriber: &mut Subscriber,
+    now: impl Fn() -> u64,
+    mut on_event: impl FnMut(Told<'_>),
+) -> Result<Stream, SubscribeError> {
     let mut events = 0;
     let following = subscriber.follow(now, |event| {
         events += 1;
@@ -184,6 +281,34 @@ async fn follow_with_clock(
         timed_out("the subscriber follows the stream until END", "the subscriber", &awaited);
     }
     stream
+}
+
+/// Starts a publisher that sends the encoded `messages`, and connects a subscriber whose size limit is the 80
+/// bytes of [`golden::DATA`].
+async fn subscribe_to_script(tasks: &mut Tasks, messages: Vec<u8>) -> Subscriber {
+    let (listener, endpoint) = raw_peer::listen().await;
+    tasks.spawn(async move {
+        let mut stream = raw_peer::accept(&listener).await;
+        stream.write_all(&messages).await.unwrap();
+        std::future::pending::<()>().await;
+    });
+    let limits = Limits { longest: golden::DATA.len(), ..Limits::default() };
+    let connected = await_or_task_panic(tasks, Subscriber::connect(&endpoint, limits, TIMEOUT)).await;
+    connected.expect("the test's publisher is listening")
+}
+
+/// Returns a well-formed buffer that exceeds the size limit of [`subscribe_to_script`] by 1 byte.
+fn oversized_buffer() -> Vec<u8> {
+    [golden::DATA, &[0]].concat()
+}
+
+/// Connects a plain SUB socket, and waits until `publisher` has received its subscription.
+async fn connect_plain_subscriber(publisher: &mut Publisher) -> SubSocket {
+    let mut socket = SubSocket::new();
+    socket.connect(&publisher.endpoint).await.unwrap();
+    socket.subscribe("").await.unwrap();
+    wait_for_subscribers(publisher, 1).await;
+    socket
 }
 
 /// Waits until `publisher` has received `count` subscriptions in total.
@@ -251,7 +376,57 @@ fn part_d_a_thousand_samples_and_the_end() {
     });
 }
 
-/// The names and data of 41 samples point into the received frames.
+/// Each sample has the plan's name and length and the clock's exact time, and `on_sent` receives the sample
+/// that was sent.
+#[test]
+fn part_d_samples_follow_the_plan() {
+    run_test(async {
+        // The clock stands still once, and then steps back. Its last time is for END.
+        let times = [1_700_000_000_123_456_789, 1_700_000_000_123_456_789, 5, 7];
+        for (name, length) in [("wind", 3), ("", 0)] {
+            let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
+            let mut subscriber = connect_plain_subscriber(&mut publisher).await;
+            let plan = Plan { name: name.to_string(), length, ..plan(3) };
+            let calls = Cell::new(0_usize);
+            let now = || times[calls.replace(calls.get() + 1) % times.len()];
+
+            let mut reported = Vec::new();
+            let publish = publisher.publish(&plan, now, |sample| reported.push(sample.clone()));
+            let published = waiting("the test", "the publisher's `publish` to return", publish).await;
+            expect_ok(SENDS_ALL, "Ok(())", published);
+            let received = receive_until_end(&mut subscriber).await;
+
+            let mut expected: Vec<Sample> =
+                (0..3).map(|seq_no| Sample::numbered(seq_no, name, length)).collect();
+            expected.push(Sample::end(3));
+            for (sample, time) in expected.iter_mut().zip(times) {
+                sample.ts = stamp(time);
+            }
+            expect(
+                "each sample follows the plan, and has the timestamp `stamp(now())`",
+                &expected,
+                &received,
+            );
+            expect("`on_sent` receives each sample as it was sent", &expected, &reported);
+        }
+    });
+}
+
+/// Returns the samples that `socket` receives, up to and including the END marker.
+async fn receive_until_end(socket: &mut SubSocket) -> Vec<Sample> {
+    let mut samples = Vec::new();
+    loop {
+        let message = waiting("a plain SUB socket", "the publisher's END", socket.recv()).await;
+        let bytes: Vec<u8> = message.unwrap().into_vec().concat();
+        let topic = expect_ok("each message is one valid buffer", "a topic", root_as_topic(&bytes));
+        samples.push(to_sample(&topic));
+        if topic.name() == Some(END) {
+            return samples;
+        }
+    }
+}
+
+/// The names and data of 41 samples point into the received frames, which are not copied.
 #[test]
 fn part_d_what_a_view_shows_lies_in_the_frame() {
     run_test(async {
@@ -281,6 +456,12 @@ fn part_d_what_a_view_shows_lies_in_the_frame() {
                 within(data.bytes()),
                 data.bytes().as_ptr(),
             );
+            expect_that(
+                "the frame is the one that the socket returned, not a copy",
+                "a frame that shares the socket's read buffer",
+                !frame.is_unique(),
+                text("a frame with an allocation of its own"),
+            );
             addresses.push(frame.as_ptr() as usize % 4);
             seen += 1;
         });
@@ -301,6 +482,58 @@ fn part_d_what_a_view_shows_lies_in_the_frame() {
         let aligned = addresses.iter().filter(|address| **address == 0).count();
         // The socket does not guarantee any alignment, so this count is only printed, not checked.
         println!("{aligned} of {} frames were 4-byte-aligned in memory", addresses.len());
+    });
+}
+
+/// Samples without a name, with an invalid timestamp, or after a gap or restart are reported with their gap
+/// and latency. The subscriber's own size limit applies.
+#[test]
+fn part_d_unusual_samples_are_reported() {
+    run_test(async {
+        const SECOND: i64 = 1_000_000_000;
+        let report = |heard: Heard, latency: Option<i64>| text(format!("{heard:?}, latency {latency:?} ns"));
+        let sample = |missed, latency| report(Heard::Sample { missed }, latency);
+        // By the subscriber's clock, the first message arrives at 1 s, the second at 2 s, and so on.
+        let script = [
+            (bare_buffer(0, 1.0), sample(0, Some(0))),
+            (oversized_buffer(), text("rejected: TooLong { length: 81, longest: 80 }")),
+            (bare_buffer(1, f64::NAN), sample(0, None)),
+            (bare_buffer(2, -1.0), sample(0, None)),
+            (bare_buffer(3, 1e300), sample(0, None)),
+            (bare_buffer(7, 0.5), sample(3, Some(6 * SECOND - SECOND / 2))),
+            (bare_buffer(8, 0.0), sample(0, None)),
+            // The publisher restarts.
+            (bare_buffer(0, 7.0), sample(0, Some(SECOND))),
+            (bare_buffer(1, 1.0), sample(0, Some(8 * SECOND))),
+            (generated_buffer(5, END), report(Heard::End { missed: 2 }, Some(9 * SECOND))),
+        ];
+        let messages = script.iter().flat_map(|(buffer, _)| raw_peer::frame(buffer)).collect();
+        let mut tasks = Tasks::new();
+        let mut subscriber = subscribe_to_script(&mut tasks, messages).await;
+
+        let clock = Cell::new(0_u64);
+        let now = || {
+            clock.set(clock.get() + SECOND as u64);
+            clock.get()
+        };
+        let mut events = Vec::new();
+        let listen = follow_connected(&mut subscriber, now, |event| {
+            events.push(match event {
+                Told::Sample { heard, latency, .. } => report(heard, latency),
+                Told::Refused(why) => text(format!("rejected: {why:?}")),
+            });
+        });
+        let stream = await_or_task_panic(&mut tasks, listen).await;
+
+        let stream = expect_ok("the subscriber follows the stream until END", "the final counters", stream);
+        let expected: Vec<Text> = script.into_iter().map(|(_, event)| event).collect();
+        let rule = "each message within `self.limits` is reported with its gap, and with a latency if its timestamp is valid and not 0";
+        expect(rule, expected, events);
+        expect(
+            "every valid sample is counted, whatever its name and timestamp",
+            counters(8, 3 + 2, 1, 0),
+            counters(stream.received, stream.missed, stream.again, stream.odd),
+        );
     });
 }
 
@@ -409,33 +642,36 @@ fn part_d_a_frame_that_is_no_sample_is_told_and_passed_over() {
 /// Sends one invalid message too few, a sample, and then enough invalid messages.
 fn only_consecutive_rejections_end_the_stream() {
     run_test(async {
+        let invalid = raw_peer::frame(b"hello");
+        let two_frames = [&[1, 1, b'a'][..], &raw_peer::frame(b"b")].concat();
+        let other_kinds = [raw_peer::frame(&[]), raw_peer::frame(&oversized_buffer()), two_frames];
+        let messages = [
+            invalid.repeat(MOST_REFUSED as usize - 1),
+            // This sample is valid, although it follows a gap and has no timestamp.
+            raw_peer::frame(&bare_buffer(5, 0.0)),
+            invalid.repeat(MOST_REFUSED as usize - other_kinds.len()),
+            other_kinds.concat(),
+            raw_peer::frame(&generated_buffer(7, END)),
+        ];
         let mut tasks = Tasks::new();
-        let (listener, endpoint) = raw_peer::listen().await;
-        tasks.spawn(async move {
-            let mut stream = raw_peer::accept(&listener).await;
-            let invalid = raw_peer::frame(b"hello");
-            let messages = [
-                invalid.repeat(MOST_REFUSED as usize - 1),
-                raw_peer::frame(&generated_buffer(0, "a")),
-                invalid.repeat(MOST_REFUSED as usize),
-                raw_peer::frame(&generated_buffer(1, END)),
-            ];
-            stream.write_all(&messages.concat()).await.unwrap();
-            std::future::pending::<()>().await;
-        });
+        let mut subscriber = subscribe_to_script(&mut tasks, messages.concat()).await;
+
         let mut rejected = 0;
-        let listen = follow(&endpoint, |event| rejected += u64::from(matches!(event, Told::Refused(_))));
+        let on_event = |event: Told<'_>| rejected += u64::from(matches!(event, Told::Refused(_)));
+        let listen = follow_connected(&mut subscriber, || 0, on_event);
         let stream = await_or_task_panic(&mut tasks, listen).await;
 
-        let gave_up = matches!(stream, Err(SubscribeError::Nonsense(_)));
+        let gave_up = matches!(stream, Err(SubscribeError::Nonsense(Refusal::Frames(2))));
         expect_that(
-            "the subscriber gives up after 1,000 invalid messages in a row",
-            "Nonsense",
+            "the subscriber gives up after 1,000 invalid messages of any kind in a row, with the last one's reason",
+            "Err(Nonsense(Frames(2)))",
             gave_up,
             stream,
         );
         let rule = "the count of rejections restarts after a valid message, and the 1,000th in a row is not reported";
         expect(rule, 2 * (MOST_REFUSED - 1), rejected);
+        let rule = "`refused` counts every invalid message, including the 1,000th in a row";
+        expect(rule, 2 * MOST_REFUSED - 1, subscriber.stream.refused);
     });
 }
 
@@ -560,6 +796,42 @@ fn part_d_a_subscriber_that_vanishes_stops_nobody() {
     });
 }
 
+/// When a subscriber stops reading, `publish` returns the error of the first send that times out, and does
+/// not report that sample as sent.
+#[test]
+fn part_d_a_failed_send_ends_publishing() {
+    run_test(async {
+        // The subscriber never reads, so some send times out on every machine. A short timeout saves time.
+        let mut publisher = Publisher::bind(ANY_PORT, Duration::from_millis(20)).await.unwrap();
+        let mut subscriber = SubSocket::new();
+        subscriber.connect(&publisher.endpoint).await.unwrap();
+        subscriber.subscribe("").await.unwrap();
+        // The timeout also applies to `wait_for`, so one call may be too short.
+        let subscribed = async { while publisher.wait_for(1).await.is_err() {} };
+        waiting("the publisher", "subscription 1", subscribed).await;
+        // These 200 MiB are far more than the connection can buffer.
+        let plan = Plan { name: "x".repeat(1 << 20), ..plan(200) };
+
+        let stamped = Cell::new(0_u32);
+        let now = || {
+            stamped.set(stamped.get() + 1);
+            0
+        };
+        let mut reported = 0_u32;
+        let publish = publisher.publish(&plan, now, |_| reported += 1);
+        let published = waiting("the test", "the publisher's `publish` to return", publish).await;
+
+        let rule = "`publish` returns the error of the first send that fails";
+        expect_that(rule, "Err(Stalled(_))", matches!(published, Err(PublishError::Stalled(_))), published);
+        expect_that(
+            rule,
+            "fewer than 200 samples reported, and only the failed one timestamped after them",
+            reported < plan.samples && stamped.get() == reported + 1,
+            text(format!("{reported} calls of `on_sent`, {} calls of `now`", stamped.get())),
+        );
+    });
+}
+
 /// A plain SUB socket receives only the buffers, and the subscriber works with a plain PUB socket.
 ///
 /// Other ZeroMQ programs send and expect one frame that contains only the buffer.
@@ -567,10 +839,7 @@ fn part_d_a_subscriber_that_vanishes_stops_nobody() {
 fn part_d_plain_sockets_of_zeromq_understand_both() {
     run_test(async {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
-        let mut plain_subscriber = SubSocket::new();
-        plain_subscriber.connect(&publisher.endpoint).await.unwrap();
-        plain_subscriber.subscribe("").await.unwrap();
-        wait_for_subscribers(&mut publisher, 1).await;
+        let mut plain_subscriber = connect_plain_subscriber(&mut publisher).await;
         let plan = plan(3);
         let nanoseconds = 2_500_000_000;
         let publish = publish_all(SENDS_ALL, &mut publisher, &plan, || nanoseconds);

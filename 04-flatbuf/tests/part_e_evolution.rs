@@ -6,7 +6,7 @@ use flatbuf::evolution::second;
 use flatbuf::generated::first::evolution as flat_first;
 use flatbuf::generated::second::evolution as flat_second;
 use flatbuf::limits::Limits;
-use flatbuf::schema::{Field, Object, Schema, Type, read};
+use flatbuf::schema::{EnumValue, Field, Object, Scalar, Schema, Type, read};
 use flatbuffers::FlatBufferBuilder;
 use simnet::rule::{expect, expect_ok, expect_that};
 
@@ -36,9 +36,26 @@ fn from_first(other: &[u8]) -> Vec<Change> {
 /// Returns the changes from the first version to a copy in which `edit` has changed the table or struct `name`.
 fn after_editing(name: &str, edit: impl FnOnce(&mut Object)) -> Vec<Change> {
     let first = schema(version!("first").0);
-    let mut edited = first.clone();
-    edit(edited.objects.get_mut(name).expect("the first version has this type"));
-    changes(&first, &edited)
+    changes(&first, &edited(&first, name, edit))
+}
+
+/// Returns a copy of `original` in which `edit` has changed the table or struct `name`.
+fn edited(original: &Schema, name: &str, edit: impl FnOnce(&mut Object)) -> Schema {
+    let mut copy = original.clone();
+    edit(copy.objects.get_mut(name).expect("the schema has this type"));
+    copy
+}
+
+/// Returns a copy of `original` in which `edit` has changed the field `id` of the table `Sample`.
+fn with_field(original: &Schema, id: u16, edit: impl FnOnce(&mut Field)) -> Schema {
+    edited(original, "Evolution.Sample", |sample| edit(field_mut(sample, id)))
+}
+
+/// Checks that the changes from `old` to `new` are the `expected` ones, which may be given in any order.
+#[track_caller]
+fn expect_changes(rule: &str, old: &Schema, new: &Schema, mut expected: Vec<Change>) {
+    expected.sort();
+    expect(rule, expected, changes(old, new));
 }
 
 fn field_mut(object: &mut Object, id: u16) -> &mut Field {
@@ -112,6 +129,17 @@ fn part_e_the_old_reader_reads_its_own() {
         (flat_first::Detail::Rain, Some(rain.as_union_value()))
     });
     expect("the union member `Rain` is read as `Detail::Rain`", Ok(Detail::Rain(2.5)), rain);
+
+    let calm = details(|builder| {
+        let wind = flat_first::Wind::create(builder, &flat_first::WindArgs { speed: 0.0 });
+        (flat_first::Detail::Wind, Some(wind.as_union_value()))
+    });
+    expect("a `Wind` with a speed of 0 is still a `Wind`", Ok(Detail::Wind(0.0)), calm);
+    let dry = details(|builder| {
+        let rain = flat_first::Rain::create(builder, &flat_first::RainArgs { depth_mm: 0.0 });
+        (flat_first::Detail::Rain, Some(rain.as_union_value()))
+    });
+    expect("a `Rain` with a depth of 0 is still a `Rain`", Ok(Detail::Rain(0.0)), dry);
 }
 
 /// Forward compatibility: the old reader reads a new buffer, and reports the unknown union member.
@@ -133,6 +161,22 @@ fn part_e_the_old_reader_reads_what_a_new_writer_has_written() {
         Ok(expected),
         got,
     );
+
+    // Versions after the second may add further members.
+    for tag in [4, u8::MAX] {
+        let mut builder = FlatBufferBuilder::new();
+        let member = flat_second::Snow::create(&mut builder, &flat_second::SnowArgs { depth_cm: 1.0 });
+        let fields = flat_second::SampleArgs {
+            detail_type: flat_second::Detail(tag),
+            detail: Some(member.as_union_value()),
+            ..flat_second::SampleArgs::default()
+        };
+        let root = flat_second::Sample::create(&mut builder, &fields);
+        builder.finish(root, None);
+
+        let got = first::read(builder.finished_data(), &limits()).map(|sample| sample.detail);
+        expect("every unknown union tag is reported with its number", Ok(Detail::Newer(tag)), got);
+    }
 }
 
 /// Backward compatibility: the new reader uses defaults for fields that an old writer omits, also in a union member.
@@ -160,7 +204,8 @@ fn part_e_the_new_reader_reads_what_an_old_writer_has_written() {
     expect("a field that was added to a union member (`Rain.hours`) has its default", Ok(expected), got);
 }
 
-/// An optional scalar of 0 is used, and an absent one falls back to the older field.
+/// Every field that was written is used, even if it is 0 or empty, and an absent `precise` falls back to the
+/// older field.
 #[test]
 fn part_e_the_new_reader_tells_absent_from_zero() {
     let got = second::read(version!("second").1, &limits());
@@ -189,6 +234,31 @@ fn part_e_the_new_reader_tells_absent_from_zero() {
         precise(Some(0.0)),
     );
     expect("`value` = 5 is used if `precise` is absent", Ok(5.0), precise(None));
+    expect("a negative `precise` is used, with all its digits", Ok(-0.1), precise(Some(-0.1)));
+    let got = precise(Some(f64::NAN));
+    let is_nan = got.as_ref().is_ok_and(|value| value.is_nan());
+    expect_that("`precise` is used whenever it is present", "Ok(NaN)", is_nan, got);
+
+    // A new writer sets `value`, `note`, `Rain.hours` and `retries`, but not `precise`.
+    for (hours, retries, note) in [(0, 0, ""), (6, 1000, " wet "), (u8::MAX, u32::MAX, "flood")] {
+        let mut builder = FlatBufferBuilder::new();
+        let rain = flat_second::Rain::create(&mut builder, &flat_second::RainArgs { depth_mm: 0.0, hours });
+        let fields = flat_second::SampleArgs {
+            value: 0,
+            retries,
+            note: Some(builder.create_string(note)),
+            detail_type: flat_second::Detail::Rain,
+            detail: Some(rain.as_union_value()),
+            ..flat_second::SampleArgs::default()
+        };
+        let root = flat_second::Sample::create(&mut builder, &fields);
+        builder.finish(root, None);
+
+        let note = Some(note.to_string());
+        let expected = second::Sample { seq_no: 0, value: 0.0, retries, note, rain_hours: Some(hours) };
+        let got = second::read(builder.finished_data(), &limits());
+        expect("a field that was written is read as it is, even if it is 0 or empty", Ok(expected), got);
+    }
 }
 
 /// Appended fields and members and a deprecation are compatible; undoing them is not.
@@ -237,9 +307,22 @@ fn part_e_a_field_that_moves_is_found() {
         expected,
         from_first(version!("removed").0),
     );
+
+    // The swaps involve the first field, the last one, and the deprecated `colour`.
+    let second = schema(version!("second").0);
+    for (left, right) in [(0_u16, 10_u16), (4, 5), (1, 2)] {
+        let fields = &second.objects["Evolution.Sample"].fields;
+        let swapped = edited(&second, "Evolution.Sample", |sample| {
+            sample.fields.insert(left, fields[&right].clone());
+            sample.fields.insert(right, fields[&left].clone());
+        });
+        let expected =
+            vec![moved(&fields[&left].name, left, right), moved(&fields[&right].name, right, left)];
+        expect_changes("every field that moves is reported as `Moved` only", &second, &swapped, expected);
+    }
 }
 
-/// Fields removed from the end of a table, and a removed table, are reported.
+/// Fields removed from the end of a table, even deprecated ones, and a removed table, are reported.
 #[test]
 fn part_e_a_field_that_is_gone_is_found() {
     let back = changes(&schema(version!("second").0), &schema(version!("first").0));
@@ -258,9 +341,26 @@ fn part_e_a_field_that_is_gone_is_found() {
     let gone: Vec<&str> =
         back.iter().filter(|change| change.kind == Kind::Gone).map(|change| change.at.as_str()).collect();
     expect("a removed table is reported as `Gone`", vec!["Evolution.Snow"], gone);
+
+    // In the second version `colour` is deprecated, and in the other one `name` is required.
+    for old in [schema(version!("second").0), schema(version!("required").0)] {
+        for first_removed in [0_u16, 4] {
+            let new =
+                edited(&old, "Evolution.Sample", |sample| sample.fields.retain(|id, _| *id < first_removed));
+            let expected = old.objects["Evolution.Sample"]
+                .fields
+                .range(first_removed..)
+                .map(|(id, field)| change(&format!("Sample.{}", field.name), Kind::Removed { id: *id }))
+                .collect();
+            let rule =
+                "every removed field is reported once with its id, even if it was deprecated or required";
+            expect_changes(rule, &old, &new, expected);
+        }
+    }
 }
 
-/// A changed type, a changed default and a scalar that became optional are reported.
+/// A changed type, a changed default of any scalar, and a scalar that becomes or ceases to be optional are
+/// reported.
 #[test]
 fn part_e_a_field_that_means_something_else_is_found() {
     let value = |kind| vec![change("Sample.value", kind)];
@@ -291,9 +391,74 @@ fn part_e_a_field_that_means_something_else_is_found() {
     let (old, new) = owned("20", "0");
     let expected = [value(Kind::Redefaulted { old, new }), value(Kind::Renamed { new: "level".to_string() })];
     expect("a renamed field is still checked for its default", expected.concat(), found);
+
+    // Each of these defaults is 0 in the first version.
+    let first = schema(version!("first").0);
+    let windy = edited(&first, "Evolution.Wind", |wind| field_mut(wind, 0).default.real = 0.5);
+    for (at, other, default) in [
+        ("Sample.seq_no", with_field(&first, 0, |field| field.optional = true), "null"),
+        ("Sample.seq_no", with_field(&first, 0, |field| field.default.integer = 7), "7"),
+        ("Sample.unit", with_field(&first, 2, |field| field.default.integer = 1), "1"),
+        ("Wind.speed", windy, "0.5"),
+    ] {
+        let rule = "a change of the default is reported for every kind of scalar, in both directions";
+        let (old, new) = owned("0", default);
+        expect_changes(rule, &first, &other, vec![change(at, Kind::Redefaulted { old, new })]);
+        let (old, new) = owned(default, "0");
+        expect_changes(rule, &other, &first, vec![change(at, Kind::Redefaulted { old, new })]);
+    }
 }
 
-/// A field that gains or loses `required`, and a new required field, are reported.
+/// Every change between 12 types is reported, even at the same size or in a deprecated field, and nothing
+/// else is reported for that field.
+#[test]
+fn part_e_every_change_of_type_is_found() {
+    let first = schema(version!("first").0);
+    let scalar = |scalar| Type::Scalar(scalar, None);
+    let types = [
+        scalar(Scalar::U8),
+        scalar(Scalar::U32),
+        scalar(Scalar::I32),
+        scalar(Scalar::F32),
+        scalar(Scalar::U64),
+        Type::Scalar(Scalar::U8, Some("Evolution.Unit".to_string())),
+        Type::Text,
+        Type::Vector(Box::new(scalar(Scalar::U8))),
+        Type::Vector(Box::new(scalar(Scalar::U32))),
+        Type::Object("Evolution.Wind".to_string()),
+        Type::Object("Evolution.Rain".to_string()),
+        Type::Object("Evolution.Place".to_string()),
+    ];
+    let versions = types.clone().map(|kind| with_field(&first, 0, |field| field.kind = kind));
+
+    for (old_type, old) in types.iter().zip(&versions) {
+        for (new_type, new) in types.iter().zip(&versions) {
+            if old_type != new_type {
+                let retyped = Kind::Retyped { old: old_type.to_string(), new: new_type.to_string() };
+                let expected = vec![change("Sample.seq_no", retyped)];
+                expect_changes("every change of type is reported as `Retyped`", old, new, expected);
+            }
+        }
+    }
+
+    let bytes = Type::Vector(Box::new(scalar(Scalar::U8)));
+    let retyped = Kind::Retyped { old: "string".to_string(), new: "[uint8]".to_string() };
+    let expected = vec![change("Sample.colour", retyped)];
+    let replaced = with_field(&first, 5, |field| {
+        field.kind = bytes.clone();
+        field.name = "image".to_string();
+        field.required = true;
+    });
+    let rule = "if the type differs, a new name and `required` are not reported as well";
+    expect_changes(rule, &first, &replaced, expected.clone());
+
+    let second = schema(version!("second").0);
+    let reused = with_field(&second, 5, |field| field.kind = bytes);
+    expect_changes("a deprecated field is compared like any other", &second, &reused, expected);
+}
+
+/// A field that gains or loses `required`, also by deprecation, and each required one among several new
+/// fields, are reported.
 #[test]
 fn part_e_what_is_required_is_found() {
     let found = from_first(version!("required").0);
@@ -336,9 +501,58 @@ fn part_e_what_is_required_is_found() {
         change("Sample.name", Kind::Renamed { new: "title".to_string() }),
     ];
     expect("a renamed field is still checked for `required`", expected, found);
+
+    for (id, at) in [(3, "Sample.at"), (7, "Sample.detail")] {
+        let strict = with_field(&first, id, |field| field.required = true);
+        let rule = "`required` is also checked for structs and unions";
+        expect_changes(rule, &first, &strict, vec![change(at, Kind::Required { now: true })]);
+        expect_changes(rule, &strict, &first, vec![change(at, Kind::Required { now: false })]);
+    }
+
+    // New writers cannot write a deprecated field, so a parsed schema never marks it as required.
+    let retired = with_field(&required, 4, |field| {
+        field.deprecated = true;
+        field.required = false;
+    });
+    let expected = vec![change("Sample.name", Kind::Required { now: false })];
+    expect_changes("deprecating a required field is reported", &required, &retired, expected);
+
+    every_appended_required_field_is_reported("Sample");
+    every_appended_required_field_is_reported("Rain");
 }
 
-/// Inserted enum values and union members, and a removed enum value, are reported.
+/// Appends a string, a struct and a vector to `table`, and makes each subset of the three required.
+fn every_appended_required_field_is_reported(table: &str) {
+    let first = schema(version!("first").0);
+    let template = &first.objects["Evolution.Sample"].fields[&4];
+    let appended = [
+        ("owner", Type::Text),
+        ("home", Type::Object("Evolution.Place".to_string())),
+        ("tags", Type::Vector(Box::new(Type::Text))),
+    ];
+
+    for subset in 0..8_u8 {
+        let mut expected = Vec::new();
+        let grown = edited(&first, &format!("Evolution.{table}"), |object| {
+            for (index, (name, kind)) in appended.iter().enumerate() {
+                let required = subset & (1 << index) != 0;
+                let field =
+                    Field { name: name.to_string(), kind: kind.clone(), required, ..template.clone() };
+                let id = object.fields.len() as u16;
+                object.fields.insert(id, field);
+                if required {
+                    expected.push(change(&format!("{table}.{name}"), Kind::Required { now: true }));
+                }
+            }
+        });
+        let rule =
+            "of the appended fields `owner`, `home` and `tags`, exactly the required ones are reported";
+        expect_changes(rule, &first, &grown, expected);
+    }
+}
+
+/// Inserted, swapped, removed and replaced enum values and union members are `Renumbered`, and those with
+/// only a new name are `Renamed`.
 #[test]
 fn part_e_numbers_that_mean_something_else_are_found() {
     let renumbered =
@@ -370,9 +584,42 @@ fn part_e_numbers_that_mean_something_else_are_found() {
     detail.values.get_mut(&1).unwrap().member = Some(Type::Object("Evolution.Rain".to_string()));
     let rule = "a union member that keeps its name and number but gets another type is reported";
     expect(rule, vec![renumbered("Detail.Wind", 1, "Wind")], changes(&first, &retargeted));
+
+    let detail = retargeted.enums.get_mut("Evolution.Detail").unwrap();
+    detail.values.get_mut(&1).unwrap().name = "Drizzle".to_string();
+    detail.values.remove(&2);
+    let removed = |at: &str, value| change(at, Kind::Renumbered { value, new: None });
+    let expected = vec![renumbered("Detail.Wind", 1, "Drizzle"), removed("Detail.Rain", 2)];
+    let rule = "a union member that is replaced by another type, or removed, is `Renumbered`";
+    expect_changes(rule, &first, &retargeted, expected);
+
+    // The first version's `Unit` has the values Celsius = 0 and Fahrenheit = 1.
+    let renamed = |at: &str, new: &str| change(at, Kind::Renamed { new: new.to_string() });
+    for (values, celsius, fahrenheit) in [
+        ([(0, "C"), (1, "F")], renamed("Unit.Celsius", "C"), renamed("Unit.Fahrenheit", "F")),
+        ([(0, "C"), (2, "Kelvin")], renamed("Unit.Celsius", "C"), removed("Unit.Fahrenheit", 1)),
+        ([(2, "Celsius"), (3, "Fahrenheit")], removed("Unit.Celsius", 0), removed("Unit.Fahrenheit", 1)),
+        (
+            [(0, "Fahrenheit"), (1, "Celsius")],
+            renumbered("Unit.Celsius", 0, "Fahrenheit"),
+            renumbered("Unit.Fahrenheit", 1, "Celsius"),
+        ),
+    ] {
+        let mut new = first.clone();
+        let unit = new.enums.get_mut("Evolution.Unit").unwrap();
+        unit.values.clear();
+        for (number, name) in values {
+            unit.values.insert(number, EnumValue { name: name.to_string(), member: None });
+        }
+
+        let rule =
+            format!("each old value of an enum is checked (Celsius = 0, Fahrenheit = 1 become {values:?})");
+        expect_changes(&rule, &first, &new, vec![celsius, fahrenheit]);
+    }
 }
 
-/// A struct with an added, swapped or retyped field is reported.
+/// A struct with an added, removed, moved or retyped field, or another size or alignment, is reported; one
+/// with renamed fields is not.
 #[test]
 fn part_e_a_struct_is_for_ever() {
     let found = from_first(version!("struct-grown").0);
@@ -396,7 +643,7 @@ fn part_e_a_struct_is_for_ever() {
     let mut wider = first.clone();
     let place = wider.objects.get_mut("Evolution.Place").unwrap();
     let mut y = place.fields[&1].clone();
-    y.kind = Type::Scalar(flatbuf::schema::Scalar::U16, None);
+    y.kind = Type::Scalar(Scalar::U16, None);
     place.fields.insert(1, y);
     expect(
         "changing the type of a struct's field changes its layout, even at the same size",
@@ -411,6 +658,46 @@ fn part_e_a_struct_is_for_ever() {
     expect("a struct's alignment is part of its layout", &restructured, &found);
     let found = after_editing("Evolution.Place", |place| field_mut(place, 1).name = "north".to_string());
     expect("renaming a struct's field does not change its layout", Vec::new(), found);
+
+    // Each field is a name, an offset and a type. The struct keeps its size of 4 bytes.
+    let shorts = [("x", 0, Scalar::I16), ("y", 2, Scalar::I16)];
+    let padded = [("x", 0, Scalar::I16), ("y", 2, Scalar::U8)];
+    for (left, right) in [
+        (&shorts, &[("x", 0, Scalar::U16), ("y", 2, Scalar::I16)][..]),
+        (&shorts, &[("x", 0, Scalar::I16), ("north", 2, Scalar::U16)][..]),
+        (&shorts, &[("y", 0, Scalar::I16), ("z", 2, Scalar::I16)][..]),
+        (&padded, &[("x", 0, Scalar::I16), ("y", 2, Scalar::U8), ("z", 3, Scalar::U8)][..]),
+        (&padded, &[("x", 0, Scalar::I16), ("north", 3, Scalar::U8)][..]),
+    ] {
+        for (old, new) in [(&left[..], right), (right, &left[..])] {
+            let rule = format!("a struct's layout includes every field ({old:?} becomes {new:?})");
+            expect_changes(&rule, &with_place(&first, old), &with_place(&first, new), restructured.clone());
+        }
+    }
+
+    let larger = edited(&first, "Evolution.Place", |place| place.size = 8);
+    expect_changes("a smaller size is a change too", &larger, &first, restructured.clone());
+    let stricter = edited(&first, "Evolution.Place", |place| place.align = 4);
+    expect_changes("a smaller alignment is a change too", &stricter, &first, restructured);
+    let renamed = with_place(&first, &[("east", 0, Scalar::I16), ("north", 2, Scalar::I16)]);
+    expect_changes(
+        "renaming all fields of a struct does not change its layout",
+        &first,
+        &renamed,
+        Vec::new(),
+    );
+}
+
+/// Returns a copy of `original` whose struct `Place` has the `fields`, each a name, an offset and a type.
+fn with_place(original: &Schema, fields: &[(&str, usize, Scalar)]) -> Schema {
+    edited(original, "Evolution.Place", |place| {
+        let template = place.fields[&0].clone();
+        place.fields.clear();
+        for (id, &(name, offset, scalar)) in (0..).zip(fields) {
+            let kind = Type::Scalar(scalar, None);
+            place.fields.insert(id, Field { name: name.to_string(), offset, kind, ..template.clone() });
+        }
+    })
 }
 
 /// Renamed fields and types are reported, but are not breaking.

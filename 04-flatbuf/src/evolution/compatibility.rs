@@ -172,7 +172,7 @@ fn structs(name: &str, old: &Object, new: &Object) -> Option<Change> {
 
 /// Compares two versions of the table `name`, and adds the changes to `found`.
 ///
-/// Each old field is handled by the first of these cases that applies:
+/// Each old field, even a deprecated one, is handled by the first of these cases that applies:
 ///
 /// 1. Its name has a different id in `new`: [`Kind::Moved`].
 /// 2. `new` has a field with its id: whatever [`fields`] finds.

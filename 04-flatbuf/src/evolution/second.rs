@@ -14,7 +14,7 @@ pub struct Sample {
     pub value: f64,
     /// The number of retries, or the default of 3 if the field is absent.
     pub retries: u32,
-    /// The `note` field, if present.
+    /// The `note` field if it is present, even if it is empty.
     pub note: Option<String>,
     /// The duration of the rain in hours (24 by default), or `None` if the `detail` union is not `Rain`.
     pub rain_hours: Option<u8>,

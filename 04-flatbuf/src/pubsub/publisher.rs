@@ -183,10 +183,11 @@ impl Publisher {
     ///
     /// `now` returns nanoseconds since the Unix epoch. It is called exactly once per sample, just before the
     /// sample is serialized, and [`stamp`] converts the result to the sample's `ts`. Each message contains
-    /// the bytes from [`Writer::write`] and nothing else.
+    /// the bytes from [`Writer::write`] and nothing else. `on_sent` receives the sample as it was sent, with
+    /// its `seq_no` and `ts`.
     ///
     /// # Errors
-    /// If a subscriber has stalled, or the socket fails.
+    /// The first error of [`Publisher::send`]: a subscriber has stalled, or the socket has failed.
     pub async fn publish(
         &mut self,
         plan: &Plan,

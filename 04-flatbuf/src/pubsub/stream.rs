@@ -112,6 +112,8 @@ impl Stream {
     /// - The END marker sets `ended`, and is neither a sample nor a restart. Its `seq_no` is n + 1 after
     ///   samples 0 to n - 1, and the gap is those from `next` on. If `seq_no` is too small for that, even 0,
     ///   the gap is 0.
+    ///
+    /// The counters cover the subscriber's whole run, so a restart resets none of them.
     fn count(&mut self, seq_no: u64, name: &str) -> Heard {
         // solution: begin — Part D: count missed samples and detect the end
         if name == END {

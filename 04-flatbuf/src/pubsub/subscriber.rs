@@ -92,7 +92,7 @@ pub struct Subscriber {
 /// Returns the only frame of `message`, without copying its bytes.
 ///
 /// # Errors
-/// [`Refusal::Frames`] with the number of frames, if that is not 1.
+/// [`Refusal::Frames`] with the number of frames, if that is not 1. An empty frame counts like any other.
 pub fn only_frame(message: ZmqMessage) -> Result<Bytes, Refusal> {
     // solution: begin — Part D: borrow the only frame of a message
     let mut frames = message.into_vec();
@@ -142,7 +142,8 @@ impl Subscriber {
     ///
     /// - A message is valid if [`only_frame`] and [`read`] accept it under `self.limits`. A valid message,
     ///   including END, is recorded with [`Stream::hear`] (an absent name counts as `""`) and reported as
-    ///   [`Told::Sample`]. Its view must borrow from the received frame, not from a copy.
+    ///   [`Told::Sample`]. Its view must borrow from the received frame, not from a copy. An invalid
+    ///   timestamp only means that the sample has no latency.
     /// - Any other message increments `stream.refused`, and is reported as [`Told::Refused`].
     ///
     /// `now` returns nanoseconds since the Unix epoch, and is called exactly once per message. This method is

@@ -104,6 +104,9 @@ fn position(at: &flat::Position) -> Result<Position, Refusal> {
 
 /// Converts the `body` union, using [`readings`] and [`reading`] to validate the readings in it.
 ///
+/// Each member becomes the variant of the same name, even `Readings` with no elements. An absent `cause` or
+/// `reason` is `None`, which differs from an empty string. One invalid reading gives its error.
+///
 /// The tag `NONE` gives `None`. A tag that this schema does not define is not an error: it gives
 /// [`Body::Unknown`], and its table, which the verifier has skipped, must not be read.
 fn body(message: &flat::Message<'_>) -> Result<Option<Body>, Refusal> {

@@ -8,7 +8,8 @@ use flatbuffers::{FlatBufferBuilder, UnionWIPOffset, WIPOffset};
 /// Serializes `message`, with the schema's file identifier.
 ///
 /// Every field is written, except that a `None` stays absent; `Some(0)` for the battery is not absent. A
-/// message without a body has the union tag `NONE`.
+/// message without a body has the union tag `NONE`. Values are not validated, and a scalar that equals its
+/// default takes no space, as usual for the builder.
 ///
 /// # Panics
 /// If the body is [`Body::Unknown`], which has no contents to write.
@@ -40,7 +41,8 @@ pub fn write(message: &Message) -> Vec<u8> {
 /// Writes the table for `body`, and returns its union tag and its offset.
 ///
 /// Each variant becomes the union member of the same name, even `Readings` with no elements. A `None` inside
-/// a variant stays absent. [`reading`] writes one reading. Panics on [`Body::Unknown`].
+/// a variant stays absent, and an empty string is written. [`reading`] writes one reading. Panics on
+/// [`Body::Unknown`].
 fn body<'a>(builder: &mut FlatBufferBuilder<'a>, body: &Body) -> (flat::Body, WIPOffset<UnionWIPOffset>) {
     // solution: begin — Part B: write a union member
     match body {

@@ -52,7 +52,7 @@ impl Backward {
 
     /// Prepends a 4-byte-aligned `u32` offset to the object at `place` (a distance from the end of the
     /// buffer), and returns the offset's own place. The stored value is the distance from the offset's first
-    /// byte to the object.
+    /// byte to the object. The padding is as short as possible.
     pub fn offset(&mut self, place: usize) -> usize {
         // solution: begin — Part B: prepend a relative offset
         self.pad(4, 4);
@@ -77,7 +77,7 @@ impl Backward {
 
     /// Prepends a vector, and returns its place (its distance from the end of the buffer). In buffer order, a
     /// vector is its number of elements as a `u32`, and then the elements from first to last, all
-    /// 4-byte-aligned.
+    /// 4-byte-aligned. Any padding goes after the last element, and is as short as possible.
     pub fn numbers(&mut self, numbers: &[u32]) -> usize {
         // solution: begin — Part B: prepend a vector
         for number in numbers.iter().rev() {

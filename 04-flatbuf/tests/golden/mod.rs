@@ -1,4 +1,5 @@
-//! The golden buffers, which flatc wrote from `buffers/*.json`, and the values that they contain.
+//! The golden buffers, which flatc wrote from `buffers/*.json`, the values that they contain, and
+//! further values for the tests of writers and readers.
 
 #![allow(dead_code, reason = "each test file uses only some of these items")]
 
@@ -70,4 +71,38 @@ pub fn goodbye() -> Message {
         body: Some(Body::Goodbye { reason: None }),
         ..Message::default()
     }
+}
+
+/// Returns valid station messages that combine each kind of body with absent, empty, zero and ordinary fields.
+pub fn station_messages() -> Vec<Message> {
+    let origin = Position { latitude: 0.0, longitude: 0.0, height_m: 0.0 };
+    let south_west = Position { latitude: -33.9, longitude: -170.6, height_m: -12.5 };
+    let headers = [
+        Message::default(),
+        Message { seq_no: u64::MAX, ts: 1_700_000_000.123_456, position: Some(origin), ..Message::default() },
+        Message { station: " Großglockner ".to_string(), battery_percent: Some(100), ..Message::default() },
+        Message { ts: 0.1, position: Some(south_west), battery_percent: Some(0), ..Message::default() },
+    ];
+
+    let mean = Reading { quality: Quality::Doubtful, parts: vec![reading(4, 0.1)], ..reading(9, -2.5) };
+    let bodies = [
+        None,
+        Some(Body::Readings(Vec::new())),
+        Some(Body::Readings(vec![Reading::default()])),
+        Some(Body::Readings(vec![mean.clone(), reading(2, 1.0), reading(2, 1.0), Reading::default()])),
+        Some(Body::Alarm { text: String::new(), cause: Some(Reading::default()) }),
+        Some(Body::Alarm { text: " storm ".to_string(), cause: None }),
+        Some(Body::Alarm { text: "frost".to_string(), cause: Some(mean) }),
+        Some(Body::Goodbye { reason: None }),
+        Some(Body::Goodbye { reason: Some(String::new()) }),
+        Some(Body::Goodbye { reason: Some(" dusk ".to_string()) }),
+    ];
+
+    let mut messages = Vec::new();
+    for header in &headers {
+        for body in &bodies {
+            messages.push(Message { body: body.clone(), ..header.clone() });
+        }
+    }
+    messages
 }

@@ -10,9 +10,11 @@ import time
 from typing import Any
 
 from mininet.cli import CLI
+from mininet.link import Intf
 from mininet.log import error, output
 from mininet.net import Mininet
 
+import custom
 import network
 import routing
 from commands import SetupError, inside, run
@@ -31,6 +33,7 @@ class Prompt(CLI):
         # The routes of each host's port that is down. Linux deletes them together with the port's state.
         self.routes_of_port: dict[str, list[str]] = {}
         net.iperf = lambda hosts=None, **options: iperf(*(hosts or (net.hosts[0], net.hosts[-1])), **options)
+        refuse_link_changes()
         super().__init__(net)
 
     def onecmd(self, line: str) -> Any:
@@ -141,6 +144,22 @@ class Prompt(CLI):
             raise SetupError("expected a node and a program, as in `x h1 wireshark`; `nodes` lists the nodes")
         require_display()
         super().do_x(line)
+
+
+def refuse_link_changes() -> None:
+    """Makes `Intf.config` fail for the options of a link, which it would silently ignore."""
+    config = Intf.config
+
+    def checked_config(intf: Intf, *arguments: Any, **options: Any) -> Any:
+        for option in custom.QUALITY_OPTIONS:
+            if option in options:
+                raise SetupError(
+                    f"cannot change `{option}` of a link while the network runs; "
+                    "next: set it in the topology's file, and start the prompt again"
+                )
+        return config(intf, *arguments, **options)
+
+    Intf.config = checked_config
 
 
 def require_display() -> None:

@@ -174,12 +174,22 @@ def replace_arp_if_needed(net: Mininet) -> None:
         network.fill_arp_tables(net, entries)
 
 
+def print_renamed_hosts(topo: Topo) -> None:
+    """Prints the experiment's name of each host that has another one at the prompt."""
+    if not isinstance(topo, Experiment):
+        return
+    for host, name in topo.mininet_name.items():
+        if name != host:
+            print(f"  {name} is {host}")
+
+
 def main() -> None:
     """Builds the network, and reads commands until the end of the input."""
     options, arguments = parse_arguments()
+    # The private directory disappears with the namespaces, however this program ends.
+    workspace.add_programs_to_path(namespaces.PRIVATE)
     try:
         topo = load(options, arguments)
-        workspace.add_programs_to_path()
         net = network.start(topo)
         emulate_links(net, options.delay_us, options.loss_ppm)
     except SetupError as error:
@@ -191,6 +201,7 @@ def main() -> None:
     print(
         f"hosts: {' '.join(host.name for host in net.hosts)}; type `help` for the commands, and `exit` to end"
     )
+    print_renamed_hosts(topo)
     setLogLevel("output")
     cli.Prompt(net)
 

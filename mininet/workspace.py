@@ -3,6 +3,8 @@
 Each `topo.py` loads this file with `runpy`, because `import mininet` finds Mininet's own package.
 """
 
+from __future__ import annotations
+
 import atexit
 import json
 import os
@@ -33,13 +35,16 @@ def target_directory(package: Path = ROOT) -> Path:
     return Path(json.loads(output.stdout)["target_directory"])
 
 
-def add_programs_to_path() -> None:
-    """Puts the newest build of each lab's program on the PATH, so that an old one cannot shadow it."""
+def add_programs_to_path(parent: str | None = None) -> None:
+    """Puts the newest build of each lab's program on the PATH, so that an old one cannot shadow it.
+
+    The links to the programs are in a new directory in `parent`, or in that for temporary files.
+    """
     if LINKS_PREFIX in os.environ["PATH"]:
         return
     target = target_directory()
     profiles = [target / "debug", target / "release"]
-    links = Path(tempfile.mkdtemp(prefix=LINKS_PREFIX))
+    links = Path(tempfile.mkdtemp(prefix=LINKS_PREFIX, dir=parent))
     atexit.register(shutil.rmtree, links, ignore_errors=True)
 
     for lab in ROOT.glob("[0-9][0-9]-*/lab.toml"):

@@ -355,6 +355,7 @@ class Prompt(Case):
             "ports": "s1-eth2:2",
             "px print(6 * 7)": "42",
             "py 6 * 9": "54",
+            "py h1.intf().config(delay='100ms')": "cannot change `delay`",
             "sh echo $((6 * 11))": "66",
             "source missing": "cannot read the file `missing`",
             "switch s9 stop": "with one of s1",
@@ -383,7 +384,8 @@ class Prompt(Case):
         self.assertIn("default via 10.0.0.2", printed)
 
     def test_sigterm_ends_the_prompt_and_its_programs(self) -> None:
-        argv = [str(ROOT / "mininet/prompt.py"), "--topo", "single,2", "--delay", "1ms"]
+        argv = ["env", f"TMPDIR={self.directory}", str(ROOT / "mininet/prompt.py")]
+        argv += [str(ROOT / "07-paxos/mininet/topo.py"), "--delay", "1ms"]
         with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as prompt:
             assert prompt.stdin and prompt.stdout
             self.addCleanup(prompt.kill)
@@ -392,6 +394,12 @@ class Prompt(Case):
             prompt.terminate()
             self.assertEqual(prompt.wait(timeout=60), 128 + signal.SIGTERM)
         self.assertNotIn(namespace.strip("[]"), self.execute("ps", "-eo", "pidns=").stdout.split())
+        self.assertEqual(list(self.directory.iterdir()), [])
+
+    def test_the_names_of_renamed_hosts_are_printed(self) -> None:
+        sites = self.write("sites.csv", "from,to,latency\nparis,eu-west-1,10\n")
+        self.execute(PROGRAMS / "course", "topo", "--import", sites, "--out", self.directory)
+        self.assertIn("_h2 is eu-west-1", self.type([], self.directory / "network.json"))
 
     def test_a_topology_may_have_loops(self) -> None:
         loop = 's2 = self.addSwitch("s2"); self.addLink(h2, s2); self.addLink(s1, s2); self.addLink(s1, s2)'

@@ -304,7 +304,7 @@ pub fn once(
 ) -> Result<u8> {
     let &Request { args, workspace, ref subject, seed, ref file, .. } = request;
     let subject = subject.as_ref();
-    if args.study.measure.is_some() {
+    if !args.study.measure.is_empty() {
         bail!("--measure applies only to a study; next: add --runs, --sweep or --compare");
     }
     if let Some(path) = &args.operations {

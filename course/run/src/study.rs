@@ -58,9 +58,9 @@ pub struct Flags {
     /// own line
     #[arg(long, value_name = "KEY", requires = "plot", help_heading = "Figures")]
     pub x: Option<String>,
-    /// The metric to tabulate and plot [default: the first in `measure.only`, or else the first latency]
+    /// The metric to tabulate and plot. Repeat the flag for one column and one line per metric [default: the first in `measure.only`, or else the first latency]
     #[arg(long, value_name = "NAME", help_heading = "Studies")]
-    pub measure: Option<String>,
+    pub measure: Vec<String>,
 }
 
 impl Flags {

@@ -73,12 +73,10 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<measures::Ver
     for Measured { name, .. } in &all {
         rows.push(Row { name: name.clone(), quartiles_by_world: both.map(|point| point.quartiles(name)) });
     }
-    let mut shown = match &args.study.measure {
-        Some(name) => select_rows(&rows, &all, std::slice::from_ref(name))?,
-        None => select_rows(&rows, &all, &claims.measure.only)?,
-    };
+    let wanted = if args.study.measure.is_empty() { &claims.measure.only } else { &args.study.measure };
+    let mut shown = select_rows(&rows, &all, wanted)?;
     let available = shown.len();
-    if args.study.measure.is_none() && claims.measure.only.is_empty() && !args.json {
+    if wanted.is_empty() && !args.json {
         keep_most_important(&mut shown);
     }
 

@@ -408,11 +408,113 @@ fn import_names_a_format_that_it_does_not_read() {
     let course = Course::new();
     for (file, text, error) in [
         ("Abilene.gml", "graph [\n  label \"Abilene, US\"\n]\n", "the format GML is not supported"),
+        ("shadow.gml", "graph [\n  directed 0\n]\n", "next: convert it to GraphML, or list its edges"),
+        (
+            "zoo.gml",
+            "graph [\n  Creator \"Topology Zoo Toolset\"\n]\n",
+            "the .graphml file that the Topology Zoo",
+        ),
+        ("sndlib.xml", "<network></network>", "next: save the network as GraphML"),
         ("times.XLSX", "PK\u{3}\u{4}\0", "next: save it as CSV"),
         ("net.json", "{\"nodes\": [1, 2],\n\"links\": []}\n", "the format JSON is not supported"),
     ] {
         course.course.write(file, text);
         course.run(&format!("topo --import {file} --out net")).expect_usage_error(&[error]);
+    }
+}
+
+#[test]
+fn import_says_what_it_has_read() {
+    let course = Course::new();
+    course.course.write("m.csv", ",a,b,c\na,,,100\nb,,,120.5\n");
+
+    let halved = course.run("topo --import m.csv --out net");
+    let whole = course.run("topo --import m.csv --one-way --out net");
+
+    let counts = "read 3 sites: 2 pairs with a value, and 1 without; the values are 100 to 120.5 ms";
+    halved.expect(
+        0,
+        &[counts, "round-trip times, and halved", "longest round trip takes 220.5ms, between a and b"],
+    );
+    whole.expect(0, &[counts, "one-way delays, and not halved", "longest round trip takes 441ms"]);
+    assert!(halved.stderr.contains("detour over other sites for 1 pair without a value, such as a and b"));
+}
+
+#[test]
+fn chosen_sites_get_the_clients_and_the_other_nodes_in_turn() {
+    let course = Course::new();
+    course.course.write("m.csv", ",ams,ber,New York\nams,,4,80\nber,,,90\n");
+
+    course
+        .run("topo 01 --import m.csv --sites new-york,ber --out net")
+        .expect(0, &["read 3 sites", "2 hosts"]);
+
+    let experiment: toml::Table = course.course.read("net/experiment.toml").parse().unwrap();
+    assert_eq!(
+        json!(experiment["placement"]["hosts"]),
+        json!({"New-York": ["a1", "l1", "c1"], "ber": ["a2"]})
+    );
+    assert_eq!(experiment["topology"]["links"][2]["delay"].as_str(), Some("45ms"));
+}
+
+#[test]
+fn unusable_choice_of_sites_is_refused() {
+    let course = Course::new();
+    course.course.write("m.csv", SITES);
+    course.course.write("g.graphml", "<graphml/>");
+
+    for (flags, error) in [
+        ("m.csv --sites ams,bern", "got `bern`; did you mean `ber`"),
+        ("m.csv --sites ber,cai", "no latency that connects `cai`"),
+        ("m.csv --sites ams,ber --random", "cannot be used with"),
+        ("g.graphml --sites ams", "--sites applies only to a latency matrix or list"),
+    ] {
+        course.run(&format!("topo --out net --import {flags}")).expect_usage_error(&[error]);
+    }
+}
+
+#[test]
+fn generated_experiment_has_no_key_that_its_topology_replaces() {
+    let course = Course::new();
+    course
+        .course
+        .write("01-counter/experiments/default.toml", "[network]\ndelay = '5ms'\nfifo = true\nloss = '1%'\n");
+
+    course.run("topo 01 -t single,2 --out net").expect(0, &["in force in addition to the links: `network`"]);
+
+    let experiment: toml::Table = course.course.read("net/experiment.toml").parse().unwrap();
+    assert_eq!(json!(experiment["network"]), json!({"loss": "1%"}));
+}
+
+#[test]
+fn each_measure_gets_a_column_and_a_line() {
+    let course = Course::new();
+    let measures = "--measure steps --measure messages --measure steps";
+
+    let result = course.run(&format!("run 01 --sweep roles.acceptors=2,3 {measures} --plot plot.svg"));
+
+    result.expect(0, &["steps  messages\n"]);
+    let plot = course.course.read("plot.svg");
+    assert!(["steps", "messages", "Count"].iter().all(|label| plot.lines().any(|line| line == *label)), "{plot}");
+}
+
+#[test]
+fn figure_refuses_a_mix_of_units() {
+    let course = Course::new();
+
+    for (first, second, figure) in
+        [("end", "messages", "plot"), ("bytes", "messages", "plot"), ("end", "steps", "cdf")]
+    {
+        let line = format!(
+            "run 01 --sweep roles.acceptors=2,3 --measure {first} --measure {second} --{figure} f.svg"
+        );
+        let result = course.run(&line);
+
+        assert!(
+            result.expect(2, &[]).stderr.contains("needs measures with the same unit"),
+            "{}",
+            result.stderr
+        );
     }
 }
 

@@ -1,4 +1,5 @@
-//! Plots the cumulative distribution function (CDF) of a latency, with one line per parameter combination.
+//! Plots the cumulative distribution function (CDF) of latencies, with one line per latency and parameter
+//! combination.
 
 #![allow(
     clippy::float_arithmetic,
@@ -23,16 +24,16 @@ const COLUMN_SUFFIX: &str = " [distribution]";
 const MIN_STEP: f64 = 0.001;
 
 /// Returns the CSV cells for a run's distributions. Each has the number of samples and their quantiles in
-/// microseconds, as in `n=3 10 12 40`. A per-node or per-site latency is stored only if it is the `selected` metric.
-pub fn cells(times: &Times, selected: Option<&str>) -> Vec<(String, String)> {
+/// microseconds, as in `n=3 10 12 40`. A per-node or per-site latency is stored only if it is among the `selected` metrics.
+pub fn cells(times: &Times, selected: &[String]) -> Vec<(String, String)> {
     // The name of a per-node or per-site latency extends that of the overall one.
     let is_overall =
         |name: &str| !times.latencies.keys().any(|other| name.len() > other.len() && name.starts_with(other));
-    let selected = selected.map(latency_of);
+    let selected: Vec<&str> = selected.iter().map(|metric| latency_of(metric)).collect();
 
     let mut cells = Vec::new();
     for (name, quantiles) in &times.quantiles_us {
-        if !is_overall(name) && selected != Some(name.as_str()) {
+        if !is_overall(name) && !selected.contains(&name.as_str()) {
             continue;
         }
         let Some(latency) = times.latencies.get(name) else { continue };
@@ -46,23 +47,21 @@ pub fn cells(times: &Times, selected: Option<&str>) -> Vec<(String, String)> {
 }
 
 /// Returns whether `row` has a latency whose distribution was not saved, so that its run must be repeated.
-pub fn lacks_distribution(row: &Row, selected: Option<&str>) -> bool {
+pub fn lacks_distribution(row: &Row, selected: &[String]) -> bool {
     // A latency is recognized by its `longest` metric.
-    match selected.map(latency_of) {
-        Some(latency) => {
-            let longest = format!("{latency} longest");
-            let has_latency = row.measure(&longest).is_some_and(|us| us != UNREACHED);
-            has_latency && samples(row, latency).is_empty()
-        }
-        None => {
-            let has_latency = row
-                .measures
-                .iter()
-                .any(|measured| measured.name.ends_with(" longest") && measured.number != UNREACHED);
-            let has_distribution = row.others.iter().any(|(column, _)| column.ends_with(COLUMN_SUFFIX));
-            has_latency && !has_distribution
-        }
+    if selected.is_empty() {
+        let has_latency = row
+            .measures
+            .iter()
+            .any(|measured| measured.name.ends_with(" longest") && measured.number != UNREACHED);
+        let has_distribution = row.others.iter().any(|(column, _)| column.ends_with(COLUMN_SUFFIX));
+        return has_latency && !has_distribution;
     }
+
+    selected.iter().map(|metric| latency_of(metric)).any(|latency| {
+        let has_latency = row.measure(&format!("{latency} longest")).is_some_and(|us| us != UNREACHED);
+        has_latency && samples(row, latency).is_empty()
+    })
 }
 
 /// Returns a run's quantiles of `latency`, each with the number of samples that it represents.
@@ -95,24 +94,60 @@ fn steps(mut samples: Vec<(u64, f64)>, scale: f64) -> Vec<(f64, f64)> {
     corners
 }
 
+/// The data of one line.
+struct Distribution<'a> {
+    /// The entry in the legend.
+    name: String,
+    /// The combination whose runs it pools.
+    point: &'a Point<'a>,
+    /// Each latency in microseconds, with the number of samples that it represents.
+    samples: Vec<(u64, f64)>,
+}
+
+/// Returns the distribution of each of the `latencies` in each combination. Fails if no run has one of them.
+fn distributions<'a>(points: &'a Points<'a>, latencies: &[&str]) -> Result<Vec<Distribution<'a>>> {
+    let study = points.study;
+    let varies = |key: &str| study.sweeps.iter().any(|sweep| sweep.key == key && sweep.values.len() > 1);
+    let mut all = Vec::new();
+    for latency in latencies {
+        let mut has_samples = false;
+        for point in &points.all {
+            let swept = point.swept.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+            let mut name = style::legend(swept.filter(|(key, _)| varies(key)), study);
+            if latencies.len() > 1 {
+                name = style::legend_of_measure(latency, &name, &study.measure);
+            }
+            let samples: Vec<(u64, f64)> = point.rows.iter().flat_map(|row| samples(row, latency)).collect();
+            has_samples |= !samples.is_empty();
+            all.push(Distribution { name, point, samples });
+        }
+        ensure!(
+            has_samples,
+            "--cdf needs a latency that has a distribution, such as `Asked to Answered`, got `{latency}`; next: select one with --measure"
+        );
+    }
+    Ok(all)
+}
+
 /// Writes the CDF to `path`. Returns a warning to print if some lines did not fit, or else an empty string.
 pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let study = points.study;
-    let measure = points.measure()?;
-    let metric = &measure.name;
-    let latency = latency_of(metric);
-
-    let mut pooled: Vec<Vec<(u64, f64)>> = Vec::new();
-    for point in &points.all {
-        pooled.push(point.rows.iter().flat_map(|row| samples(row, latency)).collect());
+    let selected = points.selected()?;
+    style::common_quantity("--cdf", &selected)?;
+    // The percentiles of a latency share its distribution.
+    let mut latencies = Vec::new();
+    for measure in &selected {
+        if !latencies.contains(&latency_of(&measure.name)) {
+            latencies.push(latency_of(&measure.name));
+        }
     }
-    let mut all_us: Vec<f64> = pooled.iter().flatten().map(|(us, _)| *us as f64).collect();
-    ensure!(
-        !all_us.is_empty(),
-        "--cdf needs a latency that has a distribution, such as `Asked to Answered`, got `{metric}`; next: select one with --measure"
-    );
+    let latency = if let [only] = latencies[..] { only } else { "latency" };
+
+    let distributions = distributions(points, &latencies)?;
+    let all_samples = distributions.iter().flat_map(|distribution| &distribution.samples);
+    let mut all_us: Vec<f64> = all_samples.map(|(us, _)| *us as f64).collect();
     // The study's report has warned of a prediction that is left out.
-    let prediction = points.predicted(&measure).unwrap_or_default();
+    let prediction = points.predicted(&selected).unwrap_or_default();
     let predicted_us = |point: &Point<'_>| {
         let median = point.quartiles(prediction.as_ref()?)?.median;
         // A logarithmic axis has no place for 0.
@@ -122,12 +157,9 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let (unit, scale) = style::unit_of(all_us.iter().copied().fold(0.0, f64::max));
     let axes = axes(&study.args.study, all_us.iter().map(|us| us / scale), style::label(latency, unit))?;
 
-    let varies = |key: &str| study.sweeps.iter().any(|sweep| sweep.key == key && sweep.values.len() > 1);
     let mut measured = Vec::new();
     let mut predicted = Vec::new();
-    for (point, samples) in points.all.iter().zip(pooled) {
-        let swept = point.swept.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let name = style::legend(swept.filter(|(key, _)| varies(key)), study);
+    for Distribution { name, point, samples } in distributions {
         if let Some(us) = predicted_us(point) {
             let vertical = vec![(us / scale, 0.0), (us / scale, 1.0)];
             predicted.push(Line { name: name.clone(), strokes: vec![vertical], bars: Vec::new() });
@@ -150,7 +182,7 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     if unfinished > 0 {
         notes.push(format!("Unfinished runs: {unfinished}."));
     }
-    notes.extend(omitted::sentences(points, [latency]));
+    notes.extend(omitted::sentences(points, latencies));
     style::write(points, axes, lines, notes, path)
 }
 

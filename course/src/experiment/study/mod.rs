@@ -404,9 +404,13 @@ impl Study<'_> {
         Scripts::find(system, parameters, &subject::built_programs(self.workspace, self.args.profile))
     }
 
-    /// Returns the metric that the user has selected, if any.
-    fn selected(&self) -> Option<&str> {
-        self.args.study.measure.as_ref().or(self.measure.only.first()).map(String::as_str)
+    /// Returns the metrics that the user has selected: those of `--measure`, or else the first of `measure.only`.
+    fn selected(&self) -> &[String] {
+        if self.args.study.measure.is_empty() {
+            self.measure.only.get(..1).unwrap_or_default()
+        } else {
+            &self.args.study.measure
+        }
     }
 
     /// Returns the runs for which `rows` has no complete row, or only one that is not `is_usable`.
@@ -521,7 +525,7 @@ impl Study<'_> {
                 // missing, because its name may be misspelled. This is not an error, because a later seed may
                 // still produce it.
                 if done == self.combinations.len()
-                    && let Err(error) = Points::new(self, rows).measure()
+                    && let Err(error) = Points::new(self, rows).selected()
                 {
                     warn(format_args!("\nwarning, after the first run of each combination: {error}"));
                 }

@@ -1,5 +1,5 @@
 //! Plots the median of a metric over a parameter sweep, with one swept key on the x-axis and one line per
-//! combination of the other keys.
+//! metric and combination of the other keys.
 
 #![allow(
     clippy::float_arithmetic,
@@ -137,12 +137,22 @@ pub fn check(args: &Args, sweeps: &[Sweep], settings: &Measure, path: &Path) -> 
 /// Writes the plot to `path`. Returns a warning to print if some lines did not fit, or else an empty string.
 pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let study = points.study;
-    let measure = points.measure()?;
+    let selected = points.selected()?;
+    let quantity = style::common_quantity("--plot", &selected)?;
+    let measure = &selected[0];
     let x = x_sweep(study.args, &study.sweeps)?;
     let (across, positions, is_connected) = x_axis(x, &study.measure)?;
 
-    let measured = series(points, x, &positions, &measure.name);
-    let predicted = match points.predicted(&measure) {
+    let mut measured = Vec::new();
+    for measure in &selected {
+        for mut series in series(points, x, &positions, &measure.name) {
+            if selected.len() > 1 {
+                series.name = style::legend_of_measure(&measure.name, &series.name, &study.measure);
+            }
+            measured.push(series);
+        }
+    }
+    let predicted = match points.predicted(&selected) {
         Ok(Some(name)) => series(points, x, &positions, &name),
         // The study's report has warned of a prediction that is left out.
         Ok(None) | Err(_) => Vec::new(),
@@ -164,9 +174,10 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
         _ => ("", 1.0),
     };
     // The file's label describes the file's own measure.
-    let is_other_measure = study.measure.only.first().is_some_and(|first| *first != measure.name);
+    let name = if selected.len() > 1 { quantity } else { &measure.name };
+    let is_other_measure = study.measure.only.first().is_some_and(|first| first != name);
     let given_label = if is_other_measure { &study.args.study.y_label } else { &study.measure.y_label };
-    let label = given_label.clone().unwrap_or_else(|| style::label(&measure.name, unit));
+    let label = given_label.clone().unwrap_or_else(|| style::label(name, unit));
     let up = style::axis(reached.iter().map(|number| *number as f64 / scale), study.measure.y_scale, label)?;
 
     let measured = lines(measured, is_connected, scale, up.to);
@@ -179,7 +190,7 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     }
     let all = style::with_predictions(measured, predicted, &measure.name, &study.measure);
     let mut caption = notes(points, measure.unit);
-    caption.extend(omitted::sentences(points, [&*measure.name]));
+    caption.extend(omitted::sentences(points, selected.iter().map(|measure| &*measure.name)));
     style::write(points, (across, up), all, caption, path)
 }
 

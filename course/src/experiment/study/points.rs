@@ -272,20 +272,31 @@ impl<'a> Points<'a> {
         measures
     }
 
-    /// Returns the measure to print and plot: `--measure`, the first of `measure.only`, the first latency, or
-    /// the first value of a system.
-    pub fn measure(&self) -> Result<Measured> {
+    /// Returns the measures to print and plot, which are at least one: those of `--measure`, or else the default.
+    pub fn selected(&self) -> Result<Vec<Measured>> {
         let all = self.measures();
-        if let Some(name) = &self.study.args.study.measure {
-            return measures::find(&all, "--measure", name);
+        let mut selected = Vec::new();
+        for name in &self.study.args.study.measure {
+            let measured = measures::find(&all, "--measure", name)?;
+            if !selected.contains(&measured) {
+                selected.push(measured);
+            }
         }
+        if selected.is_empty() {
+            selected.push(self.default_measure(&all)?);
+        }
+        Ok(selected)
+    }
+
+    /// Returns the first of `measure.only`, the first latency among `all`, or the first value of a system.
+    fn default_measure(&self, all: &[Measured]) -> Result<Measured> {
         if let Some(name) = self.study.claims.measure.only.first() {
-            return measures::find(&all, "[measure]", name);
+            return measures::find(all, "[measure]", name);
         }
         let named = |name: &str| all.iter().find(|measured| measured.name == name);
         // Recognize a latency by its `p99` metric, and select its median. The median has either no suffix or,
         // in a lab-specific outcome, the suffix `p50`.
-        for measured in &all {
+        for measured in all {
             let Some(latency) = measured.name.strip_suffix("p99") else { continue };
             if let Some(median) = named(latency.trim_end()) {
                 return Ok(median.clone());
@@ -305,8 +316,9 @@ impl<'a> Points<'a> {
     }
 
     /// Returns the name of the metric `measure.predicted` or `expected`, if the experiment has one. It is an error if no run has
-    /// that metric, or if its unit is not that of `measure`.
-    pub fn predicted(&self, measure: &Measured) -> Result<Option<String>> {
+    /// that metric, or if its unit is not that of the `selected` measure. Several measures have no prediction.
+    pub fn predicted(&self, selected: &[Measured]) -> Result<Option<String>> {
+        let [measure] = selected else { return Ok(None) };
         let settings = &self.study.measure;
         // The expected values are those of the file's own measure.
         if !settings.expected.is_empty() && settings.only.first() == Some(&measure.name) {
@@ -351,15 +363,15 @@ impl<'a> Points<'a> {
         Ok(verdicts)
     }
 
-    /// Returns the columns of the table: the selected measure, the others in `measure.only`, and the prediction.
+    /// Returns the columns of the table: the selected measures, the others in `measure.only`, and the prediction.
     fn shown_measures(&self) -> Result<Vec<String>> {
-        let measure = self.measure()?;
-        let predicted = self.predicted(&measure).unwrap_or_else(|error| {
+        let selected = self.selected()?;
+        let predicted = self.predicted(&selected).unwrap_or_else(|error| {
             warn(format_args!("warning: the prediction is left out: {error}"));
             None
         });
-        let mut shown = vec![measure.name];
-        if self.study.args.study.measure.is_none() {
+        let mut shown: Vec<String> = selected.into_iter().map(|measure| measure.name).collect();
+        if self.study.args.study.measure.is_empty() {
             for name in self.study.measure.only.iter().skip(1) {
                 match measures::find(&self.measures(), "measure.only", name) {
                     Ok(measured) => shown.push(measured.name),

@@ -5,11 +5,12 @@
 use super::points::EXPECTED;
 use super::{Points, Study, notes, overload};
 use anyhow::{Context, Result, bail, ensure};
+use course_run::measures::{Measured, THROUGHPUT};
 use course_run::run::{self, Args};
 use course_run::subject::Subject;
 use course_run::sweep::{TOPOLOGY, WORLD};
 use course_run::{measures, picture, show};
-use simnet::lab::measure::{Measure, Scale};
+use simnet::lab::measure::{Measure, Scale, Unit};
 use simnet::text;
 use simnet_chart::{Axis, Chart, Line, MAX_LINES};
 use std::io::Write;
@@ -67,6 +68,37 @@ pub fn legend<'a>(swept: impl Iterator<Item = (&'a str, &'a str)>, study: &Study
         });
     }
     entries.join(", ")
+}
+
+/// Returns the legend entry for one of several measures, in the combination whose own entry is `combination`.
+pub fn legend_of_measure(measure: &str, combination: &str, settings: &Measure) -> String {
+    let name = settings.legend.get(measure).map_or(measure, String::as_str);
+    if combination.is_empty() { name.to_owned() } else { format!("{name}, {combination}") }
+}
+
+/// Returns what the `measures` of a figure have in common, such as `time`. Fails if they cannot share an axis.
+pub fn common_quantity(flag: &str, measures: &[Measured]) -> Result<&'static str> {
+    let first = &measures[0];
+    if let Some(other) = measures.iter().find(|other| quantity(other) != quantity(first)) {
+        bail!(
+            "{flag} needs measures with the same unit, got `{}` ({}) and `{}` ({}); next: draw a figure for each",
+            first.name,
+            quantity(first),
+            other.name,
+            quantity(other)
+        );
+    }
+    Ok(quantity(first))
+}
+
+fn quantity(measure: &Measured) -> &'static str {
+    match measure.unit {
+        Unit::Time => "time",
+        Unit::Decimal if measure.name == THROUGHPUT => THROUGHPUT,
+        Unit::Decimal => "decimal number",
+        _ if measure.name.split(' ').next_back() == Some("bytes") => "bytes",
+        _ => "count",
+    }
 }
 
 /// Adds the lines of the metric `measure.predicted`, one for each of the `measured` lines. If they all coincide,
@@ -194,7 +226,7 @@ pub fn write(
     Ok(match left_out {
         0 => String::new(),
         more => format!(
-            "{} did not fit in the plot; next: sweep fewer values (with --csv, no run is repeated)\n",
+            "{} did not fit in the plot; next: sweep fewer values, or select fewer measures (with --csv, no run is repeated)\n",
             show::count(more, "line")
         ),
     })

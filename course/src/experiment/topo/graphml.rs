@@ -3,7 +3,7 @@
 #![allow(clippy::float_arithmetic, reason = "the imported delays are rounded to whole microseconds")]
 
 use super::import::Sites;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use roxmltree::{Document, Node, ParsingOptions};
 use simnet::text::plural;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const EARTH_RADIUS_KM: f64 = 6_371.0;
 /// Light travels at about 2/3 of its vacuum speed in optical fiber.
 const FIBER_KM_PER_MS: f64 = 200.0;
+const REMEDY: &str = "next: save the network as GraphML, or as CSV with the columns from, to and latency";
 
 /// A point on the Earth's surface, as a vector from its center.
 type Point = [f64; 3];
@@ -27,9 +28,10 @@ enum Location {
 /// computed from the great-circle distance between its ends.
 pub fn read(text: &str) -> Result<Sites> {
     let document =
-        Document::parse_with_options(text, ParsingOptions { allow_dtd: true, ..ParsingOptions::default() })?;
+        Document::parse_with_options(text, ParsingOptions { allow_dtd: true, ..ParsingOptions::default() })
+            .map_err(|error| anyhow!("this is not valid XML: {error}; {REMEDY}"))?;
     let root = document.root_element().tag_name().name();
-    ensure!(root == "graphml", "expected a <graphml> element, got <{root}>");
+    ensure!(root == "graphml", "expected a <graphml> element, got <{root}>; {REMEDY}");
     let elements =
         |tag: &'static str| document.descendants().filter(move |element| element.tag_name().name() == tag);
     let keys: Vec<Node<'_, '_>> = elements("key").collect();

@@ -2,8 +2,9 @@
 
 #![allow(clippy::float_arithmetic, reason = "the imported delays are rounded to whole microseconds")]
 
-use super::{graphml, matrix};
+use super::{graphml, matrix, selection};
 use anyhow::{Context, Result, bail, ensure};
+use course_run::show;
 use simnet::delay::format_us;
 use simnet::text::{self, plural, warn};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,8 @@ use toml::{Table, Value};
 const MAX_DELAY_MS: f64 = 60_000.0;
 /// The maximum length of a host name that is derived from a label.
 const MAX_NAME_CHARS: usize = 40;
+/// The import of a matrix or a list with more sites than this points to `--sites`.
+const MANY_SITES: usize = 10;
 
 /// The extensions of other formats in which networks are published or drawn.
 const OTHER_FORMATS: [&str; 16] = [
@@ -41,6 +44,16 @@ pub struct Options<'a> {
     pub has_default_delay: bool,
     /// The bandwidth of each link between two sites.
     pub rate: Option<&'a str>,
+    /// The sites of a matrix or a list to keep, or none to keep all.
+    pub sites: &'a [String],
+}
+
+/// The network in a file.
+struct Contents {
+    sites: Sites,
+    /// What the file holds, for the user to check.
+    description: String,
+    is_graphml: bool,
 }
 
 /// Reads a GraphML or CSV file. Each site becomes a host with its own switch, and an ideal link between the two.
@@ -50,37 +63,95 @@ pub fn topology(path: &Path, options: Options<'_>) -> Result<Table> {
     if read.is_err() && path.is_file() {
         ensure_supported_extension(path)?;
     }
-    let (mut sites, is_graphml) = read?;
+    let Contents { mut sites, description, is_graphml } = read?;
 
     let mut topology = sites.table(options).with_context(|| path.display().to_string())?;
-    for warning in &sites.warnings {
-        warn(warning);
-    }
     if !is_graphml {
         // A measured latency is that of the direct path, even if a detour would be faster.
         topology.insert("routing".into(), "hops".into());
+        sites.warn_of_detours();
+    }
+
+    show::out(&description);
+    for warning in &sites.warnings {
+        warn(warning);
+    }
+    if !is_graphml && options.sites.is_empty() && sites.labels.len() > MANY_SITES {
+        show::out(
+            "to keep only some sites, which also starts Mininet much sooner, add --sites NAME,NAME,…\n",
+        );
     }
     Ok(topology)
 }
 
-/// Returns the sites in the file at `path`, and whether it is GraphML.
-fn read(path: &Path, options: Options<'_>) -> Result<(Sites, bool)> {
+fn read(path: &Path, options: Options<'_>) -> Result<Contents> {
     let text = text::read(path)?;
-    let is_graphml = text.trim_start().starts_with('<');
-    ensure!(
-        !(is_graphml && options.is_one_way),
-        "--one-way applies only to a latency matrix, but {} is XML",
-        path.display()
+    let contents = if text.trim_start().starts_with('<') {
+        read_graphml(&text, options)
+    } else {
+        read_csv(&text, options)
+    };
+    contents.with_context(|| path.display().to_string())
+}
+
+fn read_graphml(text: &str, options: Options<'_>) -> Result<Contents> {
+    ensure!(!options.is_one_way, "--one-way applies only to a latency matrix, but this is XML");
+    ensure!(options.sites.is_empty(), "--sites applies only to a latency matrix or list, but this is XML");
+    let sites = graphml::read(text)?;
+
+    let mut pairs = BTreeSet::new();
+    let mut values_ms = Vec::new();
+    for &(a, b, delay_ms) in &sites.links {
+        if let Some(delay_ms) = delay_ms
+            && a != b
+        {
+            pairs.insert((a.min(b), a.max(b)));
+            values_ms.push(delay_ms);
+        }
+    }
+    let meaning = "they are one-way delays, stated or computed from coordinates, and not halved";
+    let description = describe(sites.labels.len(), pairs.len(), &values_ms, meaning);
+    Ok(Contents { sites, description, is_graphml: true })
+}
+
+fn read_csv(text: &str, options: Options<'_>) -> Result<Contents> {
+    let mut latencies = matrix::read(text, options.is_one_way)?;
+    let description = latencies.description(options.is_one_way);
+    if !options.sites.is_empty() {
+        latencies.keep(&selection::find(&latencies.labels, options.sites)?);
+    }
+    Ok(Contents { sites: latencies.into_sites(options.is_one_way), description, is_graphml: false })
+}
+
+/// Formats two lines about a file in which `pairs` of its `sites` have `values_ms`, whose `meaning` is a sentence.
+pub fn describe(sites: usize, pairs: usize, values_ms: &[f64], meaning: &str) -> String {
+    let all_pairs = sites * sites.saturating_sub(1) / 2;
+    let counts = format!(
+        "read {}: {} with a value, and {} without",
+        plural(sites, "site"),
+        plural(pairs, "pair"),
+        all_pairs - pairs
     );
-    let sites = if is_graphml { graphml::read(&text) } else { matrix::read(&text, options.is_one_way) };
-    Ok((sites.with_context(|| path.display().to_string())?, is_graphml))
+    if values_ms.is_empty() {
+        return format!("{counts}\n");
+    }
+
+    let smallest_ms = values_ms.iter().copied().fold(f64::INFINITY, f64::min);
+    let largest_ms = values_ms.iter().copied().fold(0.0, f64::max);
+    let [smallest_ms, largest_ms] = [smallest_ms, largest_ms].map(|ms| (ms * 1e3).round() / 1e3);
+    format!("{counts}; the values are {smallest_ms} to {largest_ms} ms\n  {meaning}\n")
 }
 
 /// Fails if `path` has the extension of one of the [`OTHER_FORMATS`].
 fn ensure_supported_extension(path: &Path) -> Result<()> {
     let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
     let next = match extension.as_str() {
-        "gml" => "use the .graphml file that the Topology Zoo also offers, or convert this one to GraphML",
+        "gml" if text::read(path).is_ok_and(|text| text.contains("Topology Zoo")) => {
+            "use the .graphml file that the Topology Zoo also offers"
+        }
+        "gml" => {
+            "convert it to GraphML, or list its edges in a CSV file with the columns from, to and latency"
+        }
         "graphmlz" | "gz" | "zip" => "unpack it",
         "ods" | "xls" | "xlsx" => "save it as CSV",
         other if OTHER_FORMATS.contains(&other) => "convert it to one of those",
@@ -101,6 +172,11 @@ impl Sites {
         if let Some(first) = (0..self.labels.len()).find(|site| !kept.contains(site)) {
             let omitted = plural(self.labels.len() - kept.len(), "site");
             let example = &self.labels[first];
+            ensure!(
+                options.sites.is_empty(),
+                "the file has no latency that connects `{example}` to the other sites of --sites; next: choose other \
+                 sites, or add those in between"
+            );
             self.warnings.push(format!(
                 "omitting {omitted} without a path to the rest of the network, such as {example}"
             ));
@@ -123,9 +199,8 @@ impl Sites {
         }
 
         let mut links = Vec::new();
-        let mut taken = BTreeSet::new();
-        for (&site, switch) in &switch_of {
-            let host = host_name(&self.labels[site], &mut taken);
+        let hosts = host_names(kept.iter().map(|site| &self.labels[*site]));
+        for (host, switch) in hosts.iter().zip(1..) {
             // The file does not have this link, so it must not inherit the topology's delay or loss.
             let mut entry = link_entry(format!("{host}-s{switch}"), Some(0));
             entry.insert("loss".into(), "0%".into());
@@ -139,6 +214,30 @@ impl Sites {
             links.push(Value::Table(entry));
         }
         Ok(Table::from_iter([("kind".into(), "custom".into()), ("links".into(), Value::Array(links))]))
+    }
+
+    /// Warns of the pairs in the largest connected part that have no link of their own.
+    fn warn_of_detours(&mut self) {
+        let kept = self.largest_component();
+        let linked: BTreeSet<(usize, usize)> =
+            self.links.iter().map(|&(a, b, _)| (a.min(b), a.max(b))).collect();
+        let mut unlinked = Vec::new();
+        for &a in &kept {
+            for &b in kept.range(a + 1..) {
+                if !linked.contains(&(a, b)) {
+                    unlinked.push((a, b));
+                }
+            }
+        }
+
+        if let Some(&(a, b)) = unlinked.first() {
+            self.warnings.push(format!(
+                "using a detour over other sites for {} without a value, such as {} and {}",
+                plural(unlinked.len(), "pair"),
+                self.labels[a],
+                self.labels[b]
+            ));
+        }
     }
 
     /// Returns the lowest known delay, in microseconds, for each linked pair of the `kept` sites.
@@ -207,6 +306,12 @@ impl Sites {
     }
 }
 
+/// Returns a distinct host name for each of `labels`.
+pub fn host_names<'a>(labels: impl IntoIterator<Item = &'a String>) -> Vec<String> {
+    let mut taken = BTreeSet::new();
+    labels.into_iter().map(|label| host_name(label, &mut taken)).collect()
+}
+
 /// Converts a label such as `New York, NY` into a host name that is not in `taken`, such as `New-York-NY`.
 fn host_name(label: &str, taken: &mut BTreeSet<String>) -> String {
     let words: Vec<&str> =
@@ -245,7 +350,7 @@ mod tests {
 
     #[test]
     fn rate_comes_with_a_warning_about_sweeps() {
-        let mut sites = matrix::read(",a,b\na,0,80\n", false).unwrap();
+        let mut sites = matrix::read(",a,b\na,0,80\n", false).unwrap().into_sites(false);
 
         sites.table(Options { rate: Some("10mbit"), ..Options::default() }).unwrap();
 

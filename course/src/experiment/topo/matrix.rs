@@ -1,125 +1,110 @@
 //! Reads the latencies between sites from a CSV file.
 
-#![allow(clippy::float_arithmetic, reason = "the imported delays are rounded to whole microseconds")]
-
-use super::import::Sites;
+use super::heading::{self, Position};
+use super::latencies::{Latencies, Latency};
+use super::{other_layouts, selection};
 use crate::spreadsheet;
 use anyhow::{Context, Result, bail, ensure};
 use simnet::text::plural;
-use std::collections::BTreeMap;
 
 /// The cells that mean that a latency was not measured.
 const MISSING: [&str; 8] = ["", "-", "–", "—", "x", "na", "n/a", "nan"];
-/// The units of time other than milliseconds that a heading may name.
-const OTHER_UNITS: [&str; 13] = [
-    "s",
-    "sec",
-    "secs",
-    "seconds",
-    "us",
-    "\u{b5}s",
-    "\u{3bc}s",
-    "usec",
-    "\u{b5}sec",
-    "\u{3bc}sec",
-    "microseconds",
-    "ns",
-    "nanoseconds",
-];
-/// A heading that contains one of these names a delay.
-const DELAY_WORDS: [&str; 6] = ["rtt", "latenc", "delay", "ping", "roundtrip", "oneway"];
+const NO_NAMES: &str = "the first row has latencies, so the sites have no names; next: name them in a first row and a \
+                        first column, and leave the corner empty";
 
 /// Parses a matrix whose first row and column name the sites, or a list with the columns from, to and latency.
 ///
-/// Latencies are round-trip times in milliseconds, unless `is_one_way`. The two directions are averaged, so one of
-/// them may be missing.
-pub fn read(text: &str, is_one_way: bool) -> Result<Sites> {
-    let rows = spreadsheet::rows(text)?;
+/// Latencies are round-trip times in milliseconds, unless `is_one_way`.
+pub fn read(text: &str, is_one_way: bool) -> Result<Latencies> {
+    let (titles, text) = split_titles(text);
+    let rows = spreadsheet::rows(&text)?;
     ensure!(
         rows.len() >= 2 && rows[0].len() >= 2,
         "expected GraphML, or a CSV file with the names of the sites in its first row and its first column, \
          and with commas, semicolons or tabs between its cells"
     );
-    let header = &rows[0];
-    let body = &rows[1..];
 
-    let mut sites = Sites::default();
-    let measurements = if is_list(header, body) {
-        read_list(&rows, is_one_way, &mut sites.warnings)?
-    } else {
-        if has_corner(header, body) {
-            sites.warnings.extend(check_heading(&cell(header, 0), Layout::Matrix, is_one_way)?);
-        }
-        sites.labels = column_labels(header, body)?;
-        read_matrix(&sites.labels, body)?
-    };
-    sites.warnings.extend(check_decimal_marks(&measurements, spreadsheet::has_semicolons(text))?);
-
-    let mut samples: BTreeMap<(usize, usize), Vec<f64>> = BTreeMap::new();
-    for Measurement { from, to, text } in measurements {
-        let a = find_or_add(&mut sites.labels, &from);
-        let b = find_or_add(&mut sites.labels, &to);
-        if a == b {
-            // A diagonal may have any placeholder. Only a real latency is kept, for a warning that it is not used.
-            if let Some(Some(latency_ms)) = latency(&text)
-                && latency_ms > 0.0
-            {
-                sites.links.push((a, a, Some(latency_ms)));
-            }
-            continue;
-        }
-        let latency_ms = latency(&text).with_context(|| {
-            format!("the latency from {from} to {to} must be a number of milliseconds, got `{text}`")
-        })?;
-        if let Some(latency_ms) = latency_ms {
-            samples.entry((a.min(b), a.max(b))).or_default().push(latency_ms);
-        }
+    let mut latencies = Latencies::default();
+    for title in titles {
+        latencies.warnings.push(format!("ignoring the title `{title}`"));
+        latencies.warnings.extend(heading::check(&title, Position::Table, is_one_way)?);
     }
-    add_links(&mut sites, samples, is_one_way);
+    let measurements = match read_cells(&rows, is_one_way, &mut latencies) {
+        Ok(measurements) => measurements,
+        Err(error) => return Err(other_layouts::explain(&rows).map_or(error, anyhow::Error::msg)),
+    };
+    latencies.warnings.extend(check_decimal_marks(&measurements, spreadsheet::has_semicolons(&text))?);
+    for measurement in measurements {
+        add(&mut latencies, measurement)?;
+    }
 
-    if may_be_latencies(&sites.labels) {
-        sites.warnings.push(format!(
+    if may_be_latencies(&latencies.labels) {
+        latencies.warnings.push(format!(
             "reading numbers such as `{}` as the names of sites; next: if they are latencies, name the sites in a first \
              row and a first column",
-            sites.labels[0]
+            latencies.labels[0]
         ));
     }
-    Ok(sites)
+    Ok(latencies)
 }
 
-/// Adds a link for each pair of sites, from the mean of its `samples`.
-///
-/// Many tools write 0 for what they have not measured. A 0 therefore counts only if the pair has no other latency, and
-/// causes a warning either way.
-fn add_links(sites: &mut Sites, samples: BTreeMap<(usize, usize), Vec<f64>>, is_one_way: bool) {
-    let legs = if is_one_way { 1.0 } else { 2.0 };
-    let mut partly_zero = Vec::new();
-    let mut only_zero = Vec::new();
-    for ((a, b), mut latencies_ms) in samples {
-        let pair = format!("{} and {}", sites.labels[a], sites.labels[b]);
-        if latencies_ms.iter().all(|latency_ms| *latency_ms == 0.0) {
-            only_zero.push(pair);
-        } else if latencies_ms.contains(&0.0) {
-            partly_zero.push(pair);
-            latencies_ms.retain(|latency_ms| *latency_ms > 0.0);
+/// Returns the lines above the table that have a single cell, and `text` with empty lines in their place.
+fn split_titles(text: &str) -> (Vec<String>, String) {
+    let mut titles = Vec::new();
+    let mut table = String::new();
+    let mut is_above_table = true;
+    for line in text.split_inclusive(['\n', '\r']) {
+        if is_above_table && !line.starts_with("sep=") {
+            match spreadsheet::saved_rows(line).concat().as_slice() {
+                [] => {}
+                // An unmatched quotation mark starts a cell that continues on the next line.
+                [title] if spreadsheet::rows(line).is_ok() => {
+                    titles.push(title.trim().to_owned());
+                    table.push_str(if line.ends_with('\n') { "\n" } else { "\r" });
+                    continue;
+                }
+                _ => is_above_table = false,
+            }
         }
-        let mean_ms = latencies_ms.iter().sum::<f64>() / latencies_ms.len() as f64;
-        sites.links.push((a, b, Some(mean_ms / legs)));
+        table.push_str(line);
+    }
+    (titles, table)
+}
+
+/// Returns the cells of a list or a matrix, and adds the sites of a matrix and any warnings to `latencies`.
+fn read_cells(rows: &[Vec<String>], is_one_way: bool, latencies: &mut Latencies) -> Result<Vec<Measurement>> {
+    let header = &rows[0];
+    let body = &rows[1..];
+    if is_list(header, body) {
+        return read_list(rows, is_one_way, &mut latencies.warnings);
     }
 
-    if let Some(example) = partly_zero.first() {
-        sites.warnings.push(format!(
-            "ignoring the latency 0 of {} for which the file also has another one, such as {example}",
-            plural(partly_zero.len(), "pair")
-        ));
+    if has_corner(header, body) {
+        latencies.warnings.extend(heading::check(&cell(header, 0), Position::Table, is_one_way)?);
     }
-    if let Some(example) = only_zero.first() {
-        sites.warnings.push(format!(
-            "using the latency 0 of {} for a link without delay, such as {example}; next: if 0 means that there is no \
-             link, leave the cell empty",
-            plural(only_zero.len(), "pair")
-        ));
+    latencies.labels = column_labels(header, body)?;
+    latencies.warnings.extend(check_row_labels(&latencies.labels, body)?);
+    read_matrix(&latencies.labels, body)
+}
+
+/// Adds the sites of a cell to `latencies`, and its value if it has one.
+fn add(latencies: &mut Latencies, measurement: Measurement) -> Result<()> {
+    let from = find_or_add(&mut latencies.labels, &measurement.from);
+    let to = find_or_add(&mut latencies.labels, &measurement.to);
+    let value_ms = if from == to {
+        // A diagonal may have any placeholder, such as 0.
+        latency(&measurement.text).flatten().filter(|ms| *ms > 0.0)
+    } else {
+        let Measurement { from, to, text } = measurement;
+        latency(&text).with_context(|| {
+            format!("the latency from {from} to {to} must be a number of milliseconds, got `{text}`")
+        })?
+    };
+
+    if let Some(ms) = value_ms {
+        latencies.values.push(Latency { from, to, ms });
     }
+    Ok(())
 }
 
 /// Checks the latencies such as `1,200` and `1.200`, which are 1.2 with a decimal mark and 1200 with a thousands
@@ -170,7 +155,7 @@ struct Measurement {
 }
 
 /// Returns the trimmed cell in `column`, or an empty string if the row is shorter.
-fn cell(row: &[String], column: usize) -> String {
+pub fn cell(row: &[String], column: usize) -> String {
     row.get(column).map_or("", |cell| cell.trim()).to_owned()
 }
 
@@ -181,7 +166,8 @@ fn is_list(header: &[String], body: &[Vec<String>]) -> bool {
     }
     // Each row of a matrix starts with a site of the header, followed by a latency.
     for row in body {
-        let starts_with_site = header.iter().any(|column| column.trim() == cell(row, 0));
+        let starts_with_site =
+            header.iter().any(|column| column.trim().to_lowercase() == cell(row, 0).to_lowercase());
         if !starts_with_site || latency(&cell(row, 1)).is_none() {
             return true;
         }
@@ -199,8 +185,8 @@ fn read_list(rows: &[Vec<String>], is_one_way: bool, warnings: &mut Vec<String>)
         heading.trim_start_matches(['-', '+', '.']).starts_with(|c: char| c.is_ascii_digit());
     let has_header = latency(&heading).is_none() && !starts_like_number;
     if has_header {
-        warnings.extend(check_heading(&heading, Layout::List, is_one_way)?);
-        if !names_delay(&heading) {
+        warnings.extend(heading::check(&heading, Position::Column, is_one_way)?);
+        if !heading::names_delay(&heading) {
             warnings.push(format!(
                 "reading the first row, `{}`, as a header; next: if it is a link, give it a number of milliseconds",
                 rows[0].join(" | ")
@@ -255,60 +241,6 @@ fn is_unlabeled_matrix(rows: &[Vec<String>]) -> bool {
     rows.len() == 3 && rows.iter().enumerate().all(is_row_of_matrix)
 }
 
-/// How a file arranges its latencies.
-#[derive(PartialEq)]
-enum Layout {
-    /// One row for each pair of sites.
-    List,
-    /// One row and one column for each site.
-    Matrix,
-}
-
-/// Fails if the last word of `heading` is another unit of time, as in `rtt_us` or `latency (s)`. Returns a warning if
-/// it names one-way delays, which are about to be halved.
-///
-/// The corner of a matrix may describe the sites instead, so `US` is a country in `Region (US)`, but not in `AVG_US`.
-fn check_heading(heading: &str, layout: Layout, is_one_way: bool) -> Result<Option<String>> {
-    let unit = last_word(heading);
-    let is_country =
-        layout == Layout::Matrix && unit == "US" && !names_delay(heading) && !heading.ends_with("_US");
-    ensure!(
-        is_country || !OTHER_UNITS.contains(&unit.to_lowercase().as_str()),
-        "the latencies must be in milliseconds, but their heading is `{heading}`; next: convert them, and change the heading"
-    );
-
-    if is_one_way || !lowercase_letters(heading).contains("oneway") {
-        return Ok(None);
-    }
-    Ok(Some(format!(
-        "halving the latencies as round-trip times, although their heading is `{heading}`; next: add --one-way"
-    )))
-}
-
-/// Returns the last word of `heading`, such as `us` of `rtt (us)`, or `Us` of `latencyUs`.
-fn last_word(heading: &str) -> &str {
-    let word =
-        heading.split(|c: char| !c.is_alphanumeric()).rfind(|word| !word.is_empty()).unwrap_or_default();
-    let mut start = 0;
-    // A single letter is a prefix, as in `mS`, and not a word.
-    for (index, letter) in word.char_indices().skip(2) {
-        if letter.is_uppercase() && word[..index].ends_with(char::is_lowercase) {
-            start = index;
-        }
-    }
-    &word[start..]
-}
-
-/// Returns whether `heading` says that its cells are delays, as `avg_rtt` and `time (ms)` do.
-fn names_delay(heading: &str) -> bool {
-    let letters = lowercase_letters(heading);
-    DELAY_WORDS.iter().any(|word| letters.contains(*word)) || last_word(heading).eq_ignore_ascii_case("ms")
-}
-
-fn lowercase_letters(text: &str) -> String {
-    text.to_lowercase().replace(|c: char| !c.is_alphabetic(), "")
-}
-
 /// Returns whether the first row of a matrix starts with a cell that is not a site. Some tools omit that cell.
 fn has_corner(header: &[String], body: &[Vec<String>]) -> bool {
     cell(header, 0).is_empty() || body.iter().all(|row| row.len() <= header.len())
@@ -334,11 +266,7 @@ fn column_labels(header: &[String], body: &[Vec<String>]) -> Result<Vec<String>>
 
     // The first row of a symmetric matrix equals its first column, so its latencies would pass for names.
     let has_zero_in_corner = first_column == 1 && latency(&cell(header, 0)) == Some(Some(0.0));
-    ensure!(
-        !(has_zero_in_corner && may_be_latencies(&labels)),
-        "the first row has latencies, so the sites have no names; next: name them in a first row and a first column, \
-         and leave the corner empty"
-    );
+    ensure!(!(has_zero_in_corner && may_be_latencies(&labels)), NO_NAMES);
 
     for (index, label) in labels.iter().enumerate() {
         ensure!(
@@ -349,16 +277,44 @@ fn column_labels(header: &[String], body: &[Vec<String>]) -> Result<Vec<String>>
     Ok(labels)
 }
 
+/// Returns a warning if a row names a site that has no column. Fails if a column also lacks its row, because one of
+/// the two names is then probably misspelled.
+fn check_row_labels(labels: &[String], body: &[Vec<String>]) -> Result<Option<String>> {
+    let mut without_column = Vec::new();
+    let mut without_row: Vec<&str> = labels.iter().map(String::as_str).collect();
+    for row in body {
+        match selection::position(labels, &cell(row, 0)) {
+            Some(column) => without_row.retain(|label| *label != labels[column]),
+            None => without_column.push(cell(row, 0)),
+        }
+    }
+
+    let Some(row) = without_column.first() else { return Ok(None) };
+    ensure!(!may_be_latencies(labels), NO_NAMES);
+    ensure!(
+        !without_column.contains(&String::new()),
+        "a row has no name in its first cell; next: name its site, or delete the row"
+    );
+    if let Some(column) = without_row.first() {
+        bail!(
+            "the row `{row}` has no column, and the column `{column}` has no row; next: correct the \
+             misspelled name, or, if both are right, add a row with only the name `{column}`"
+        );
+    }
+    Ok(Some(format!(
+        "reading {} without a column as further sites: `{}`; next: delete any that is not a site",
+        plural(without_column.len(), "row"),
+        without_column.join("`, `")
+    )))
+}
+
 fn read_matrix(labels: &[String], body: &[Vec<String>]) -> Result<Vec<Measurement>> {
     let mut measurements = Vec::new();
     for row in body {
-        let from = cell(row, 0);
-        ensure!(
-            labels.contains(&from),
-            "the row `{from}` has no column; the first row names these sites: {}; next: give a matrix the same sites in \
-             its first row and its first column, or a list only the columns from, to and latency",
-            labels.join(", ")
-        );
+        let from = match selection::position(labels, &cell(row, 0)) {
+            Some(column) => labels[column].clone(),
+            None => cell(row, 0),
+        };
         ensure!(row.len() <= labels.len() + 1, "the row `{from}` has more values than there are sites");
         for (column, to) in (1..).zip(labels) {
             measurements.push(Measurement { from: from.clone(), to: to.clone(), text: cell(row, column) });
@@ -377,7 +333,7 @@ fn find_or_add(labels: &mut Vec<String>, label: &str) -> usize {
 }
 
 /// Parses a cell. Returns `Some(None)` for a missing latency, and `None` for an invalid one.
-fn latency(cell: &str) -> Option<Option<f64>> {
+pub fn latency(cell: &str) -> Option<Option<f64>> {
     if MISSING.iter().any(|missing| cell.eq_ignore_ascii_case(missing)) {
         return Some(None);
     }
@@ -388,6 +344,11 @@ fn latency(cell: &str) -> Option<Option<f64>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::experiment::topo::import::Sites;
+
+    fn read(text: &str, is_one_way: bool) -> Result<Sites> {
+        Ok(super::read(text, is_one_way)?.into_sites(is_one_way))
+    }
 
     #[test]
     fn common_layouts_give_the_same_network() {
@@ -401,6 +362,7 @@ mod tests {
             "from;us-east-1;eu;ap\r\nap;150;200;-\r\neu;80,5 ms;;\r\n;;;\r\n",
             "us-east-1\teu\tap\nus-east-1\t0\t80.5\t150\neu\tNaN\t0\t200\n",
             "source, target, rtt\nus-east-1, eu, 80.5\nap, us-east-1, 150\neu, ap, 200\n",
+            ",us-east-1,eu,ap\nUS-EAST-1,0,80.5,150\nEu,,0,200\n",
             "us-east-1,eu,80.5\nus-east-1,ap,150\neu,ap,200\n",
         ] {
             assert_eq!(read(text, false).unwrap(), expected, "{text}");
@@ -468,6 +430,11 @@ mod tests {
             ("from,to,rtt\na,b,80,fiber", "in 1 row, such as `fiber`"),
             ("from,to,rtt\na,b,80\nmeasured in May", "in 1 row, such as `measured in May`"),
             ("a,b,N.A.\nc,d,50", "the first row, `a | b | N.A.`, as a header"),
+            (",a,b\na,0,8\nb,8,0\nc,5,2", "1 row without a column as further sites: `c`"),
+            (",a,b\na,0,8\na,0,6", "repeated rows, such as the one from `a` to `b`"),
+            ("a,b,8\nb,a,8\na,b,6", "repeated rows, such as the one from `a` to `b`"),
+            ("Latencies in May\r\n\r\n;a;b\r\na;0;8,5", "ignoring the title `Latencies in May`"),
+            ("\"May, 2024\",,\nfrom,to,rtt\na,b,8", "ignoring the title `May, 2024`"),
             ("a,b,timeout\nb,c,50", "the first row, `a | b | timeout`, as a header"),
         ] {
             let sites = read(text, false).unwrap();
@@ -484,6 +451,14 @@ mod tests {
             (",a,b\na,0,slow\n", "from a to b must be a number of milliseconds, got `slow`"),
             (",a,b\na,0,-1\n", "got `-1`"),
             (",a,b\nc,0,1\n", "the row `c` has no column"),
+            (",a,bb\na,0,1\nb,1,0\n", "the row `b` has no column, and the column `bb` has no row"),
+            (",a,b\na,0,1\nb,1,0\n,1,1\n", "a row has no name"),
+            ("2.5,81,140,60\n80,3,212,95\n141,211,2,170\n61,96,171,2\n", "the sites have no names"),
+            ("Latency in us\n,a,b\na,0,800\n", "their heading is `Latency in us`"),
+            ("Latencies, May\n,a,b,c\na,0,8,5\n", "if it is a title, delete it"),
+            ("src,dst,mean,std\na,b,80,2\nb,c,50,1\n", "has 4 columns"),
+            ("src,dst,mean,std\n1,2,80,2\n2,3,50,1\n", "`src`, `dst` and `mean`"),
+            ("datetime,from,to,latency\n2024-05-01 12:00,a,b,80\n", "`from`, `to` and `latency`"),
             (",a,b\na,0,1,200\n", "the row `a` has more values"),
             (",a,b,a\na,0,1,2\n", "names the site `a` twice"),
             ("a,b,c\n0,8,5\n8,0,2\n5,2,0\n", "whose rows have no names"),

@@ -2,10 +2,15 @@
 
 mod commands;
 mod graphml;
+mod heading;
 mod import;
+mod latencies;
 mod matrix;
 mod middleware;
+mod other_layouts;
 mod python;
+mod round_trip;
+mod selection;
 mod shape;
 mod sites;
 
@@ -44,6 +49,10 @@ pub struct Args {
     /// The imported matrix holds one-way delays instead of round-trip times
     #[arg(long, requires = "import")]
     one_way: bool,
+    /// Keep only these sites of the imported matrix or list. The clients are spread over them in this order, and so are
+    /// the other nodes
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "import", conflicts_with = "random")]
+    sites: Vec<String>,
     /// The one-way delay of each link, such as 5ms. With --import, only of links whose delay is unknown
     #[arg(long, value_name = "TIME")]
     delay: Option<String>,
@@ -107,6 +116,9 @@ fn role(text: &str) -> Result<(String, Value), String> {
 /// simulation may take that long in real time.
 const LONG_LIMIT_US: u64 = 300_000_000;
 
+/// The time limit of an experiment between sites, if it has none. The usual 10 s allow only a few dozen round trips.
+const WIDE_AREA_LIMIT: &str = "5m";
+
 /// Writes the topology's files, and prints how to use them.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = args.lab.as_deref().map(|name| lab::find(workspace, name)).transpose()?;
@@ -116,6 +128,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let omits_faults = args.experiment.is_none() && experiment.remove("faults").is_some();
     if omits_faults {
         experiment.remove("title");
+    }
+    remove_replaced_conditions(args, &mut experiment);
+    // Labs that read real clocks have no simulation, and choose their own time limit.
+    let has_simulation = lab.as_ref().is_none_or(|lab| lab.sheet.worlds.contains(&WorldKind::Sim));
+    if args.has_sites() && has_simulation {
+        experiment.entry("limit").or_insert(WIDE_AREA_LIMIT.into());
     }
     let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(course_run::run::SEED);
     experiment.insert("seed".into(), seed_value(seed));
@@ -135,6 +153,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         if !args.random && names.iter().any(|node| **node == **name) {
             placement = placement.with_host(host, &[name]);
         }
+    }
+    if !args.sites.is_empty() {
+        let hosts = topology.graph(names.len()).map_err(|error| anyhow!(error))?.hosts;
+        placement = selection::spread(&hosts, &clients_and_others(listed.as_ref(), &names));
     }
     let placed = topology.place(&placement, &names, seed).map_err(|error| anyhow!(error))?;
     let graph = placed.graph();
@@ -175,8 +197,6 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     };
     write("commands", &commands)?;
 
-    // Labs that read real clocks have no simulation.
-    let has_simulation = lab.as_ref().is_none_or(|lab| lab.sheet.worlds.contains(&WorldKind::Sim));
     let world = if has_simulation { WorldKind::Sim } else { WorldKind::Mininet };
     let argument = match &lab {
         Some(lab) => lab.short(),
@@ -184,6 +204,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         // Publishers and subscribers run lab 01's middleware.
         None => "01".to_owned(),
     };
+    if args.import.is_some() {
+        show::out(&round_trip::note(graph)?);
+    }
     show::out(&summary(
         graph,
         &places,
@@ -211,6 +234,36 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         ));
     }
     Ok(0)
+}
+
+/// Removes the keys of `[network]` that the topology replaces, so that no run warns of them.
+fn remove_replaced_conditions(args: &Args, experiment: &mut Table) {
+    for name in ["network", "weather"] {
+        let Some(Value::Table(conditions)) = experiment.get_mut(name) else { continue };
+        conditions.remove("delay");
+        // A lab's default has `fifo` in place of TCP, which a run on a topology has in every world.
+        if args.experiment.is_none() {
+            conditions.remove("fifo");
+        }
+        if conditions.is_empty() {
+            experiment.remove(name);
+        }
+    }
+}
+
+/// Divides the nodes into the clients and the others. Without a lab's `list`, none of `names` is a client.
+fn clients_and_others(list: Option<&NodeList>, names: &[Name]) -> [Vec<Name>; 2] {
+    let Some(list) = list else { return [Vec::new(), names.to_vec()] };
+    let mut clients = Vec::new();
+    let mut others = Vec::new();
+    for node in &list.nodes {
+        if node.is_client {
+            clients.push(node.name.clone());
+        } else {
+            others.push(node.name.clone());
+        }
+    }
+    [clients, others]
 }
 
 /// Returns the experiment to copy. The lab's smaller one replaces the default if only that fits on Mininet.
@@ -368,8 +421,8 @@ fn network(args: &Args, workspace: &Workspace, experiment: &mut Table) -> Result
     let mut topology = match &args.import {
         Some(file) if python::is_python(file) => {
             ensure!(
-                !args.one_way,
-                "--one-way applies only to a latency matrix, but {} is Python",
+                !args.one_way && args.sites.is_empty(),
+                "--one-way and --sites apply only to a latency matrix or list, but {} is Python",
                 file.display()
             );
             let spec = args.shape.topo.as_deref().unwrap_or_default();
@@ -387,6 +440,7 @@ fn network(args: &Args, workspace: &Workspace, experiment: &mut Table) -> Result
                 is_one_way: args.one_way,
                 has_default_delay: args.delay.is_some(),
                 rate: args.rate.as_deref(),
+                sites: &args.sites,
             };
             import::topology(file, options)?
         }

@@ -63,15 +63,19 @@ impl Receiver {
     /// are due, and updates `Timer::Repair`. A newly detected gap gets a random back-off, so it causes no NAK
     /// at once.
     ///
-    /// - **SPM**: for an unknown source, starts a session at `lead + 1`, unless `fin` is set. An SPM that is
-    ///   not newer than the previous one is ignored. Otherwise it updates the session's address, SPM number
-    ///   and `ended` flag, and both edges of its window. It also cancels `Timer::SpmIsDue`, and restarts
-    ///   `Timer::Expiry` with `SESSION_TIMEOUT`.
+    /// - **SPM**: for an unknown source, starts a session at `lead + 1`, unless `fin` is set. A session's
+    ///   first SPM may have any number. A later one that is not newer than the previous one is ignored,
+    ///   whatever it contains. Otherwise the SPM, with or without `fin`, updates the session's address, SPM
+    ///   number and `ended` flag, and both edges of its window. It also cancels `Timer::SpmIsDue`, and
+    ///   restarts `Timer::Expiry` with `SESSION_TIMEOUT`; no other packet does either.
     /// - **ODATA and RDATA**: for an unknown source, starts a session at this packet. Stores the payload, and
-    ///   applies the packet's `trail`.
+    ///   applies the packet's `trail`, even if the packet is a duplicate.
     /// - **NCF**: confirms each listed packet, which also shows that it exists. It is ignored for an unknown
     ///   source.
-    /// - **Other packets** need no action. An SPMR may postpone this receiver's own request for an SPM.
+    /// - **Other packets** need no action. An SPMR may postpone this receiver's own request for an SPM, but
+    ///   never starts one.
+    ///
+    /// Data and NCFs also take effect before a session's first SPM, and after its `fin`.
     pub fn packet(&mut self, from: NodeId, packet: Packet, ctx: &mut Ctx<'_>) {
         // solution: begin — Part D: handle packets and send NAKs
         let Some(tsi) = packet.tsi() else { return };

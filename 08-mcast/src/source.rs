@@ -182,9 +182,9 @@ impl Source {
     /// Handles a NAK for `sqns`. Only packets in the transmit window can be repaired; if there are none, no
     /// NCF is sent.
     ///
-    /// The source first multicasts one NCF that lists those packets. It then multicasts RDATA for each of
-    /// them, with the current trailing edge, unless it has retransmitted the packet less than [`REPAIRED`]
-    /// ago. A repair restarts the heartbeat.
+    /// The source first multicasts one NCF that lists those packets, in any order. It then multicasts RDATA
+    /// for each of them, with the current trailing edge, unless it has retransmitted the packet less than
+    /// [`REPAIRED`] ago. A repair does not wait for tokens, and restarts the heartbeat.
     ///
     /// For packets that have left the window, the source may send an SPM, whose trailing edge shows that they
     /// are gone.

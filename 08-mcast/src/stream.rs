@@ -122,6 +122,7 @@ impl Unpacker {
     }
 
     /// Returns the messages that this payload completes, in order. Frames and messages can span packets.
+    /// An empty part is kept like any other, even if it is the only part of its message.
     ///
     /// Until the unpacker is synchronized, it skips the bytes before the big-endian `offset`, or the whole
     /// packet if the offset is `NO_MESSAGE`. After that, it ignores offsets.

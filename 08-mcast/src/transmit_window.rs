@@ -35,7 +35,8 @@ impl TransmitWindow {
         self.trail.plus(self.packets.len() as u32).plus(u32::MAX)
     }
 
-    /// Stores the next packet, and returns its sequence number, which is the new leading edge.
+    /// Stores the next packet, and returns its sequence number, which is the new leading edge. Every
+    /// payload is stored, even an empty or a repeated one.
     ///
     /// The window never holds more than `size` packets. If it is full, the oldest packet is evicted, and the
     /// trailing edge advances.

@@ -84,7 +84,7 @@ pub fn encode(packet: &Packet, group: Ipv4Addr, port: u16) -> Option<Vec<u8>> {
 ///
 /// It also completes the header: byte 5 is `HAS_OPTIONS` for an SPM with `fin`, and
 /// `HAS_OPTIONS | FOR_NETWORK` for a NAK or NCF with more than one sequence number. Bytes 14 and 15 are the
-/// payload length of ODATA and RDATA.
+/// payload length of ODATA and RDATA, which may be 0. A list keeps the order of its sequence numbers.
 fn write(bytes: &mut Vec<u8>, packet: &Packet, group: Ipv4Addr) {
     // solution: begin — Part E: write a packet
     match packet {
@@ -165,7 +165,8 @@ pub fn decode(bytes: &[u8], port: u16) -> Result<Packet, WireError> {
 /// is the payload length from the header.
 ///
 /// If `has_options` is set, options follow the fixed fields and precede any payload. Unknown options are
-/// skipped. The function must not panic on any input, and every packet that it returns can be encoded again.
+/// skipped, before or after a known one. A payload may be empty. The function must not panic on any input, and
+/// every packet that it returns can be encoded again.
 ///
 /// # Errors
 /// Returns `WireError::Length` if a field is truncated or the payload's size differs from `length`, and

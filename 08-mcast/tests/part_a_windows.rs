@@ -64,11 +64,45 @@ fn part_a_full_window_gives_up_its_oldest_packet() {
         vec![None, Some(&b), Some(&c), Some(&d)],
         kept,
     );
+
+    for size in [1, 2, 5] {
+        check_against_a_list(size);
+    }
+}
+
+/// Checks after each push that a window of `size` packets holds the end of the list of all packets so far.
+fn check_against_a_list(size: usize) {
+    let first = Sqn(u32::MAX - 3);
+    let payloads = ["", "a", "a", "b", "", "", "c", "d", "e", "e", "f", ""].map(data);
+    let mut window = TransmitWindow::new(first, size);
+
+    for (newest, payload) in payloads.iter().enumerate() {
+        let sqn = window.push(payload.clone());
+
+        let situation = format!("a window of {size}, after the payloads {:?}", &payloads[..=newest]);
+        let oldest = (newest + 1).saturating_sub(size);
+        expect(format!("every packet gets the next number ({situation})"), first.plus(newest as u32), sqn);
+        expect(
+            format!("the trailing edge is the oldest packet ({situation})"),
+            first.plus(oldest as u32),
+            window.trail(),
+        );
+        for (index, payload) in payloads.iter().enumerate() {
+            let sqn = first.plus(index as u32);
+            let expected = if (oldest..=newest).contains(&index) { Some(payload) } else { None };
+            let rule = format!("`get({sqn})` finds a packet exactly if it is in the window ({situation})");
+            expect(rule, expected, window.get(sqn));
+        }
+    }
 }
 
 #[test]
 fn part_a_window_has_no_packet_that_was_not_sent() {
     let mut window = TransmitWindow::new(Sqn(7), 3);
+    for sqn in [window.lead(), window.trail()] {
+        expect(format!("an empty window has no packet {sqn}"), None, window.get(sqn));
+    }
+
     window.push(data("a"));
     for sqn in [6, 8, 7 + (1 << 31), u32::MAX] {
         expect(format!("a window that holds only packet 7 has no packet {sqn}"), None, window.get(Sqn(sqn)));

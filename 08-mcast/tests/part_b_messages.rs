@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use simnet::Time;
 use simnet::rule::{expect, expect_that};
+use std::ops::Range;
 use std::time::Duration;
 
 fn message(parts: &[&[u8]]) -> Parts {
@@ -69,7 +70,14 @@ fn part_b_small_messages_share_a_packet_as_zeromq_packs_them() {
 #[test]
 fn part_b_messages_of_any_size_come_back_whole() {
     let sizes = [0, 1, 253, 254, 255, 1_400, MOST_DATA, 5_000];
-    let messages: Vec<Parts> = sizes.iter().map(|size| message(&[b"size", &vec![b'x'; *size]])).collect();
+    let mut messages: Vec<Parts> = sizes.iter().map(|size| message(&[b"size", &vec![b'x'; *size]])).collect();
+    // Any part can be empty, and so can a whole message.
+    messages.extend([
+        message(&[b"", b"body"]),
+        message(&[b"a", b"", b"b"]),
+        message(&[b""]),
+        message(&[b""]),
+    ]);
     let packets = packets(&messages);
     let lengths: Vec<usize> = packets.iter().map(|packet| packet.0.len()).collect();
     let all_fit = lengths.iter().all(|length| *length <= MOST_DATA);
@@ -171,6 +179,27 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
         expect(rule, Err(Duration::from_micros(333_334 - now)), bucket.take(1, at(now)));
     }
     expect("a packet passes after the wait that was returned", Ok(()), bucket.take(1, at(333_334)));
+
+    // This bucket needs more than 3 s to fill. After 1.5 s, it has 4.5 tokens.
+    let mut bucket = TokenBucket::new(3, 10);
+    expect("a new bucket is full", Ok(()), bucket.take(10, at(0)));
+    expect("0 bytes need no tokens", Ok(()), bucket.take(0, at(0)));
+    expect("9 tokens take 3 s at 3 per second", Err(Duration::from_secs(3)), bucket.take(9, at(0)));
+    expect("the bucket refills for longer than a second", Ok(()), bucket.take(4, at(1_500_000)));
+    expect(
+        "half a token remains after a packet, so the wait is for the other half",
+        Err(Duration::from_micros(166_667)),
+        bucket.take(1, at(1_500_000)),
+    );
+
+    // At 1 Gbit/s, the bucket gains 125 tokens per microsecond.
+    let mut bucket = TokenBucket::new(125_000_000, 1_500);
+    expect("a new bucket is full", Ok(()), bucket.take(1_500, at(0)));
+    expect(
+        "at 125 tokens per µs, 1,500 tokens take 12 µs, of which 2 have passed",
+        Err(Duration::from_micros(10)),
+        bucket.take(1_500, at(2)),
+    );
 }
 
 #[test]
@@ -188,16 +217,94 @@ fn part_b_malformed_streams_are_refused_without_their_memory() {
         &[message(&[b"well"])],
         &unpack(&mut unpacker, &packets(&[message(&[b"well"])])),
     );
+
+    // The unpacker is now synchronized. The frame "ok" has the length 3, which includes its flags byte.
+    let rule = "a synchronized unpacker ignores the offset, even one beyond the payload";
+    expect(rule, Ok(vec![message(&[b"ok"])]), unpacker.push(b"\0\x63\x03\0ok"));
+    let got = unpacker.push(b"\0\0\x03\0ok\0");
+    expect_that(
+        "a frame of length 0 is also rejected after a complete message",
+        "an error",
+        got.is_err(),
+        got,
+    );
+}
+
+/// Generates messages whose parts are often empty, or near the size at which a frame's length field grows.
+fn any_messages() -> impl Strategy<Value = Vec<Parts>> {
+    let size = prop_oneof![3 => Just(0_usize), 3 => 1_usize..4, 1 => 252_usize..257, 1 => 0_usize..4_000];
+    // The bytes include 0x00, 0x01 and 0xff, which have a meaning in a frame's header.
+    let part = size.prop_map(|size| Data::from((0..size).map(|index| index as u8).collect::<Vec<u8>>()));
+    vec(vec(part, 1..5), 0..12)
+}
+
+/// Returns the frames of `messages` as one stream, and the range that each message occupies in it.
+fn stream_of(messages: &[Parts]) -> (Vec<u8>, Vec<Range<usize>>) {
+    let mut stream = Vec::new();
+    let mut ranges = Vec::new();
+    for message in messages {
+        let start = stream.len();
+        for packet in packets(std::slice::from_ref(message)) {
+            stream.extend_from_slice(&packet.0[2..]);
+        }
+        ranges.push(start..stream.len());
+    }
+    (stream, ranges)
+}
+
+/// Cuts the stream of `messages` into packets of the repeating `lengths`, and loses the packets whose numbers
+/// are in `lost`. Each other packet must yield the messages that end in it and have lost no byte.
+fn check_each_packet(messages: &[Parts], lengths: &[usize], lost: &[usize]) {
+    let (stream, ranges) = stream_of(messages);
+    let mut unpacker = Unpacker::default();
+    let mut intact_from = 0;
+    let mut end = 0;
+
+    for (number, length) in lengths.iter().cycle().enumerate() {
+        let start = end;
+        end = stream.len().min(start + length);
+        if start == end {
+            break;
+        }
+        if lost.contains(&number) {
+            unpacker.lost();
+            intact_from = end;
+            continue;
+        }
+
+        let offset = match ranges.iter().find(|range| (start..end).contains(&range.start)) {
+            Some(range) => (range.start - start) as u16,
+            None => 0xffff,
+        };
+        let payload = [&offset.to_be_bytes()[..], &stream[start..end]].concat();
+        let got = unpack(&mut unpacker, &[Data::from(payload)]);
+
+        let mut expected = Vec::new();
+        for (message, range) in messages.iter().zip(&ranges) {
+            if range.start >= intact_from && start < range.end && range.end <= end {
+                expected.push(message.clone());
+            }
+        }
+        let rule = format!(
+            "packet {number}, with offset {offset} and bytes {start}..{end} of the stream, yields the intact \
+             messages that end in it"
+        );
+        expect_messages(&rule, &expected, &got);
+    }
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, rng_seed: RngSeed::Fixed(8), ..ProptestConfig::with_cases(64) })]
 
     #[test]
-    fn part_b_any_messages_come_back(sizes in vec(vec(0_usize..4_000, 1..4), 0..20)) {
-        let part = |size: &usize| Data::from(vec![*size as u8; *size]);
-        let messages: Vec<Parts> = sizes.iter().map(|parts| parts.iter().map(part).collect()).collect();
+    fn part_b_any_messages_come_back(
+        messages in any_messages(),
+        lengths in vec(prop_oneof![1_usize..8, 200_usize..MOST_DATA - 2], 2..6),
+        lost in vec(0_usize..8, 0..3),
+    ) {
         let got = unpack(&mut Unpacker::default(), &packets(&messages));
         expect_messages("the unpacked messages equal the packed ones", &messages, &got);
+
+        check_each_packet(&messages, &lengths, &lost);
     }
 }

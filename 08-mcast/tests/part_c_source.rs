@@ -1,11 +1,17 @@
 //! Part C: the source multicasts data once, and retransmits what receivers request.
 
 use mcast::node::Work;
-use mcast::source::{HEADS, Pace, Source};
+use mcast::packet::MAX_NAK_SQNS;
+use mcast::source::{HEADS, Pace, REPAIRED, Source};
+use mcast::stream::MOST_DATA;
 use mcast::{Data, Node, Output, Packet, Sqn, Timer, Tsi};
+use proptest::collection::{btree_set, vec};
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use simnet::rule::{expect, expect_that};
 use simnet::solo::Sent;
 use simnet::{NodeId, Solo};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -65,6 +71,27 @@ fn rate_timer(source: &Solo<Node>) -> Option<Duration> {
     source.timers().find(|(timer, _)| **timer == Timer::Rate).map(|(_, wait)| wait)
 }
 
+/// Returns the time until `Timer::Heartbeat` fires, in milliseconds.
+fn heartbeat_ms(source: &Solo<Node>) -> Option<u128> {
+    source.timers().find(|(timer, _)| **timer == Timer::Heartbeat).map(|(_, wait)| wait.as_millis())
+}
+
+/// Returns the NCFs that were multicast, each with its packets sorted, because their order is free.
+fn confirmations(sent: &[Sent<Packet>]) -> Vec<Packet> {
+    let mut ncfs = multicast(sent, &["NCF"]);
+    for ncf in &mut ncfs {
+        if let Packet::Ncf { sqns, .. } = ncf {
+            sqns.sort_by_key(|sqn| sqn.0);
+        }
+    }
+    ncfs
+}
+
+/// Returns the payload of a packet that holds only the short message `text`: offset, length, flags and text.
+fn payload(text: &str) -> Data {
+    [&[0, 0, text.len() as u8 + 1, 0][..], text.as_bytes()].concat().into()
+}
+
 #[test]
 fn part_c_begins_with_three_spms() {
     let pace = Pace { rate: 1_000, burst: 1_000, window: 1 };
@@ -118,6 +145,59 @@ fn part_c_data_are_numbered_and_go_to_the_whole_group() {
     expect("a packet costs its length plus HEADS", Some(Duration::from_millis(cost)), rate_timer(&source));
     let (_, sent) = source.fire_next_timer().expect("the rate timer is set");
     expect("a waiting packet stays queued", vec![1], multicast(&sent, &["ODATA"]).iter().map(sqn).collect());
+
+    check_every_packet();
+    check_burst_that_runs_out_of_tokens();
+}
+
+/// Checks that a packet is treated alike whether or not an SPM follows it, and whether or not the window is full.
+fn check_every_packet() {
+    const WINDOW: u32 = 3;
+    let mut source = source(WINDOW);
+
+    // The first message is empty, and each is 1 byte longer than the one before.
+    for number in 0..12 {
+        let text = "x".repeat(number as usize);
+        source.advance(Duration::from_millis(30));
+        let sent = publish(&mut source, &text);
+
+        let sqn = Sqn(number);
+        let trail = Sqn((number + 1).saturating_sub(WINDOW));
+        let odata = Packet::Odata { tsi: TSI, sqn, trail, tsdu: payload(&text) };
+        expect("a packet is multicast once, as ODATA", vec![odata], multicast(&sent, &["ODATA", "RDATA"]));
+        expect(
+            "every packet is reported",
+            vec![Output::Published { sqn, messages: 1 }],
+            source.take_outputs(),
+        );
+        let rule = format!("packet {number} restarts the heartbeat (the time until it fires, in ms)");
+        expect(rule, Some(100), heartbeat_ms(&source));
+        for spm in multicast(&sent, &["SPM"]) {
+            let is_right = matches!(spm, Packet::Spm { lead, fin: false, .. } if lead == sqn);
+            let expected = format!("lead {number}, without `fin`");
+            expect_that("the SPM after a packet announces that packet", &expected, is_right, spm);
+        }
+    }
+}
+
+/// Publishes a message of 4 packets when the bucket holds the tokens for 2.
+fn check_burst_that_runs_out_of_tokens() {
+    let cost = MOST_DATA as u64 + HEADS;
+    let mut source = source_at(Pace { rate: cost, burst: 2 * cost, window: 10 });
+    source.advance(Duration::from_millis(30));
+
+    let sent = publish(&mut source, &"x".repeat(5_000));
+
+    let sqns: Vec<u32> = multicast(&sent, &["ODATA"]).iter().map(sqn).collect();
+    expect("packets are sent for as long as the tokens last", vec![0, 1], sqns);
+    expect("the third packet waits for its tokens", Some(Duration::from_secs(1)), rate_timer(&source));
+    expect(
+        "packets that were sent are reported at once (the number of outputs)",
+        2,
+        source.take_outputs().len(),
+    );
+    let rule = "a packet restarts the heartbeat even if others stay queued (the time until it fires, in ms)";
+    expect(rule, Some(100), heartbeat_ms(&source));
 }
 
 #[test]
@@ -182,7 +262,7 @@ fn part_c_nak_is_confirmed_to_the_group_and_then_repaired_for_it() {
     }
     let sent = source.receive(FIRST, nak(&[0, 1, 3]));
     let ncf = Packet::Ncf { tsi: TSI, sqns: vec![Sqn(0), Sqn(1), Sqn(3)], source: PATH };
-    expect("one NCF lists all requested packets", vec![ncf], self::multicast(&sent, &["NCF"]));
+    expect("one NCF lists all requested packets", vec![ncf], confirmations(&sent));
     let mut repaired: Vec<u32> = self::multicast(&sent, &["RDATA"]).iter().map(sqn).collect();
     repaired.sort_unstable();
     expect(
@@ -225,6 +305,18 @@ fn part_c_one_repair_serves_all_that_ask_at_about_the_same_time() {
         expect(rule, repairs, multicast(&source.receive(FIRST, nak(&[0])), &["RDATA"]).len());
         publish(&mut source, "news");
         source.fire_next_timer();
+    }
+
+    // Two receivers miss as many packets as one NAK can list.
+    let all: Vec<u32> = (0..MAX_NAK_SQNS as u32).collect();
+    let mut source = self::source(100);
+    for _ in &all {
+        publish(&mut source, "news");
+    }
+    for (receiver, repairs) in [(FIRST, all.len()), (SECOND, 0)] {
+        let sent = source.receive(receiver, nak(&all));
+        let rule = "two NAKs for the same 63 packets repair each once (the number of RDATA packets)";
+        expect(rule, repairs, multicast(&sent, &["RDATA"]).len());
     }
 }
 
@@ -300,6 +392,11 @@ fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost()
     for _ in 0..18 {
         drop(source.fire_next_timer());
     }
+    expect(
+        "new data restarts the whole sequence of intervals (the 19th, in ms)",
+        Some(16_000),
+        next(&source),
+    );
     let repairs = source.receive(FIRST, nak(&[0]));
     expect(
         "a NAK for one packet causes one repair (the number of RDATA packets)",
@@ -317,4 +414,87 @@ fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost()
     }
     let expected: Vec<u128> = [100; 16].into_iter().chain([1_300, 7_000]).collect();
     expect("a repair restarts the sequence of heartbeat intervals (in ms)", expected, waits);
+}
+
+/// One step of a random run: the source may publish a packet, time passes, and then a NAK arrives.
+#[derive(Clone, Debug)]
+struct Step {
+    pause_ms: u64,
+    publishes: bool,
+    /// The requested packets, as distances behind the leading edge.
+    behind_lead: BTreeSet<u32>,
+}
+
+/// Generates steps whose pauses often add up to just under, or exactly, the 100 ms of `REPAIRED`.
+fn any_step() -> impl Strategy<Value = Step> {
+    let pause_ms = proptest::sample::select(vec![0_u64, 1, 40, 60, 99, 100]);
+    (pause_ms, proptest::bool::weighted(0.3), btree_set(0_u32..6, 1..5))
+        .prop_map(|(pause_ms, publishes, behind_lead)| Step { pause_ms, publishes, behind_lead })
+}
+
+/// Compares the source's answer to each NAK with a map from each packet to the time of its last repair.
+fn check_repairs(steps: &[Step]) {
+    const WINDOW: u32 = 4;
+    let mut source = source(WINDOW);
+    // Each packet holds its own number. The window is full, and has evicted packets 0 and 1.
+    let mut lead: u32 = 5;
+    for number in 0..=lead {
+        publish(&mut source, &number.to_string());
+    }
+    let mut now = Duration::ZERO;
+    let mut repaired_at: BTreeMap<u32, Duration> = BTreeMap::new();
+
+    for step in steps {
+        if step.publishes {
+            lead += 1;
+            publish(&mut source, &lead.to_string());
+        }
+        let pause = Duration::from_millis(step.pause_ms);
+        source.advance(pause);
+        now += pause;
+        let requested: Vec<u32> = step.behind_lead.iter().rev().map(|behind| lead - behind).collect();
+        let sent = source.receive(FIRST, nak(&requested));
+
+        let trail = lead + 1 - WINDOW;
+        let situation = format!(
+            "a NAK for {requested:?} at {now:?}, with the window {trail}..={lead} and the last repairs \
+             {repaired_at:?}"
+        );
+        let mut confirmed = Vec::new();
+        let mut repairs = Vec::new();
+        for number in requested.into_iter().filter(|number| *number >= trail) {
+            confirmed.push(Sqn(number));
+            if repaired_at.get(&number).is_none_or(|at| now - *at >= REPAIRED) {
+                repaired_at.insert(number, now);
+                let tsdu = payload(&number.to_string());
+                repairs.push(Packet::Rdata { tsi: TSI, sqn: Sqn(number), trail: Sqn(trail), tsdu });
+            }
+        }
+        let mut ncfs = Vec::new();
+        if !confirmed.is_empty() {
+            ncfs.push(Packet::Ncf { tsi: TSI, sqns: confirmed, source: PATH });
+        }
+
+        expect(format!("one NCF lists the packets in the window ({situation})"), ncfs, confirmations(&sent));
+        let mut got = multicast(&sent, &["RDATA", "ODATA"]);
+        got.sort_by_key(sqn);
+        expect(
+            format!("a packet is repaired unless it was less than 100 ms ago ({situation})"),
+            &repairs,
+            &got,
+        );
+        if !repairs.is_empty() {
+            let rule = format!("a repair restarts the heartbeat, which fires in 100 ms ({situation})");
+            expect(rule, Some(100), heartbeat_ms(&source));
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, rng_seed: RngSeed::Fixed(8), ..ProptestConfig::with_cases(32) })]
+
+    #[test]
+    fn part_c_random_naks_get_their_repairs(steps in vec(any_step(), 1..30)) {
+        check_repairs(&steps);
+    }
 }

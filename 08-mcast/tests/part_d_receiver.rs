@@ -10,7 +10,9 @@ use mcast::stream::Packer;
 use mcast::{Data, Node, Packet, Sqn, Timer, Tsi};
 use simnet::lab::TestCase;
 use simnet::rule::{expect, expect_that};
+use simnet::solo::Sent;
 use simnet::{Campaign, NodeId, Solo, Time, this_test};
+use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -28,6 +30,21 @@ fn receiver_from(first: u32) -> Solo<Node> {
     receiver
 }
 
+/// Starts a receiver that knows no source.
+fn new_receiver(seed: u64, patience: Patience) -> Solo<Node> {
+    let make = move || Node::Receiver(Receiver::new(vec![SOURCE], patience));
+    Solo::start_with(seed, NodeId(0), make).0
+}
+
+/// Returns an SPM with `fin`, by which the source announces that `lead` was its last packet.
+fn fin(number: u32, trail: u32, lead: u32) -> Packet {
+    Packet::Spm { tsi: TSI, number: Sqn(number), trail: Sqn(trail), lead: Sqn(lead), path: PATH, fin: true }
+}
+
+fn ncf(sqns: &[u32]) -> Packet {
+    Packet::Ncf { tsi: TSI, sqns: sqns.iter().map(|sqn| Sqn(*sqn)).collect(), source: PATH }
+}
+
 fn spm(number: u32, trail: u32, lead: u32) -> Packet {
     Packet::Spm { tsi: TSI, number: Sqn(number), trail: Sqn(trail), lead: Sqn(lead), path: PATH, fin: false }
 }
@@ -38,6 +55,12 @@ fn odata(sqn: u32) -> Packet {
     packer.push(&[Data::from(sqn.to_string().into_bytes())]);
     let (tsdu, _) = packer.take().expect("a message was just queued");
     Packet::Odata { tsi: TSI, sqn: Sqn(sqn), trail: Sqn(sqn.wrapping_sub(50)), tsdu }
+}
+
+/// Returns the repair of [`odata`], from a source whose trailing edge is `trail`.
+fn rdata(sqn: u32, trail: u32) -> Packet {
+    let Packet::Odata { tsi, sqn, tsdu, .. } = odata(sqn) else { unreachable!() };
+    Packet::Rdata { tsi, sqn, trail: Sqn(trail), tsdu }
 }
 
 /// Returns the messages delivered since the last call, with `lost N` for a reported loss of N packets.
@@ -82,6 +105,23 @@ fn fire_repair_timer(receiver: &mut Solo<Node>) -> Vec<u32> {
 /// Returns the time until `timer` fires, if it is set.
 fn wait_for(receiver: &Solo<Node>, timer: &Timer) -> Option<Duration> {
     receiver.timers().find(|(set, _)| *set == timer).map(|(_, wait)| wait)
+}
+
+/// Fires timers until no packet is missing, while the source answers no NAK.
+fn let_naks_time_out(receiver: &mut Solo<Node>) {
+    // Each of the 50 NAKs for a packet takes 2 timers.
+    for _ in 0..1_000 {
+        if wait_for(receiver, &Timer::Repair).is_none() {
+            break;
+        }
+        receiver.fire_next_timer();
+    }
+}
+
+/// Returns the NAKs among the `sent` packets.
+fn naks(sent: Vec<Sent<Packet>>) -> Vec<Packet> {
+    let packets = sent.into_iter().map(|sent| sent.message);
+    packets.filter(|packet| matches!(packet, Packet::Nak { .. })).collect()
 }
 
 fn ms(count: u64) -> Duration {
@@ -279,6 +319,231 @@ fn part_d_read_returns_data_and_losses_in_order() {
             read_all(&mut window),
         );
     }
+
+    // A jump and then a small step make 1,002 packets lost. The next packet has an empty payload.
+    let mut window = window();
+    let empty = Data::from(Vec::new());
+    window.give_up_before(Sqn(1_000));
+    window.reach(Sqn(1_002), at(0), ms(10));
+    window.fill(Sqn(1_002), empty.clone());
+    window.give_up_before(Sqn(1_002));
+    expect(
+        "the packets in `lost` and the lost slots after them are one item, and an empty payload is returned",
+        vec![Next::Lost(1_002), Next::Data(empty)],
+        read_all(&mut window),
+    );
+
+    let mut window = self::window();
+    window.give_up_before(Sqn(1_000));
+    window.reach(Sqn(1_000), at(0), ms(10));
+    window.fill(Sqn(1_000), payload(1_000));
+    expect(
+        "the packets in `lost` are reported before the payload that follows them",
+        vec![Next::Lost(1_000), Next::Data(payload(1_000))],
+        read_all(&mut window),
+    );
+}
+
+/// What a window's methods show of one packet. A deadline is in milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum State {
+    BackOff {
+        until_ms: u64,
+    },
+    /// The packet waits for an NCF or for its repair.
+    Waiting {
+        until_ms: u64,
+    },
+    Received,
+    Lost,
+}
+
+impl State {
+    fn is_missing(self) -> bool {
+        matches!(self, State::BackOff { .. } | State::Waiting { .. })
+    }
+}
+
+/// The windows of [`window_with`] start here, so that their third packet has the number 0.
+const FIRST: Sqn = Sqn(u32::MAX - 1);
+/// The time at which [`window_with`] returns, in milliseconds.
+const NOW_MS: u64 = 200;
+/// The packet has had its only NAK, and waits for the NCF.
+const WAIT_NCF: State = State::Waiting { until_ms: NOW_MS + 100 };
+/// An NCF has suppressed the packet's NAK.
+const WAIT_DATA: State = State::Waiting { until_ms: NOW_MS + 300 };
+const BACK_OFF: State = State::BackOff { until_ms: 700 };
+
+/// Returns a window of 4 that allows 1 NAK per packet, and whose packets are in the given states.
+fn window_with(states: &[State]) -> ReceiveWindow {
+    let patience =
+        Patience { confirmation: ms(100), repair: ms(300), tries: 1, size: 4, ..Patience::default() };
+    let mut window = ReceiveWindow::new(FIRST, patience);
+    for (index, state) in (0..).zip(states) {
+        let back_off = match *state {
+            State::Lost => ms(1),
+            WAIT_NCF => ms(NOW_MS),
+            _ => ms(700),
+        };
+        window.reach(FIRST.plus(index), at(0), back_off);
+    }
+
+    // The NAKs of the first call have timed out by the second.
+    window.ask(at(1), ms(1));
+    window.ask(at(NOW_MS), ms(1));
+
+    for (index, state) in (0..).zip(states) {
+        if *state == WAIT_DATA {
+            window.confirm(FIRST.plus(index), at(NOW_MS));
+        } else if *state == State::Received {
+            window.fill(FIRST.plus(index), payload(index));
+        }
+    }
+    window
+}
+
+/// Returns a copy of `window` in which every missing packet has arrived, other than `except`.
+fn repaired(window: &ReceiveWindow, except: Option<u32>) -> ReceiveWindow {
+    let mut window = window.clone();
+    for index in 0..8 {
+        if Some(index) != except && window.lacks(FIRST.plus(index)) {
+            window.fill(FIRST.plus(index), payload(index));
+        }
+    }
+    window
+}
+
+/// Returns the state of each packet that `window` knows of, and checks what `read` returns for them.
+fn states_of(window: &ReceiveWindow, situation: &str) -> Vec<State> {
+    let mut states = Vec::new();
+    for item in read_all(&mut repaired(window, None)) {
+        let index = states.len() as u32;
+        match item {
+            Next::Lost(count) => {
+                let is_right = (1..=8).contains(&count) && states.last() != Some(&State::Lost);
+                let rule = format!("`read` returns consecutive lost packets as one item ({situation})");
+                expect_that(
+                    rule,
+                    "one item with their number",
+                    is_right,
+                    format_args!("Lost({count}) after {states:?}"),
+                );
+                states.resize(states.len() + count as usize, State::Lost);
+            }
+            Next::Data(data) => {
+                expect(
+                    format_args!("`read` returns the payloads in order ({situation})"),
+                    payload(index),
+                    data,
+                );
+                let deadline = repaired(window, Some(index)).wakes_at();
+                states.push(match deadline.map(|until| until.as_micros() / 1_000) {
+                    None => State::Received,
+                    Some(until_ms) if window.backs_off(FIRST.plus(index)) => State::BackOff { until_ms },
+                    Some(until_ms) => State::Waiting { until_ms },
+                });
+            }
+        }
+    }
+    states
+}
+
+#[track_caller]
+fn expect_states(rule: &str, before: &[State], expected: &[State], window: &ReceiveWindow) {
+    let situation = format!("packets 0 to 2 of a window of 4 were {before:?}");
+    expect(format_args!("{rule} ({situation})"), expected, &states_of(window, &situation)[..]);
+}
+
+/// Marks the missing packets among the first `count` as lost.
+fn lose_first(count: usize, states: &mut [State]) {
+    for state in &mut states[..count] {
+        if state.is_missing() {
+            *state = State::Lost;
+        }
+    }
+}
+
+fn check_edges(before: &[State]) {
+    for count in 1..=6_usize {
+        let mut window = window_with(before);
+        window.reach(FIRST.plus(count as u32 - 1), at(NOW_MS), ms(7));
+
+        let mut expected = before.to_vec();
+        expected.resize(count.max(before.len()), State::BackOff { until_ms: NOW_MS + 7 });
+        lose_first(count.saturating_sub(4), &mut expected);
+        let rule = format!("`reach` for packet {} adds new packets, and waits for the newest 4", count - 1);
+        expect_states(&rule, before, &expected, &window);
+    }
+
+    for trail in 0..=5_usize {
+        let mut window = window_with(before);
+        window.give_up_before(FIRST.plus(trail as u32));
+
+        let mut expected = before.to_vec();
+        expected.resize(trail.max(before.len()), State::Lost);
+        lose_first(trail, &mut expected);
+        let rule = format!("`give_up_before` makes exactly the missing packets before packet {trail} lost");
+        expect_states(&rule, before, &expected, &window);
+    }
+}
+
+fn check_confirm(before: &[State]) {
+    for (index, state) in before.iter().enumerate() {
+        let mut window = window_with(before);
+        window.confirm(FIRST.plus(index as u32), at(250));
+
+        let mut expected = before.to_vec();
+        if state.is_missing() {
+            expected[index] = State::Waiting { until_ms: 250 + 300 };
+        }
+        let rule = format!("`confirm` at 250 ms changes only packet {index}, and only if it is missing");
+        expect_states(&rule, before, &expected, &window);
+    }
+}
+
+fn check_ask(before: &[State]) {
+    // The three kinds of missing packet have their deadlines at 300, 500 and 700 ms.
+    for now_ms in [299, 300, 500, 700] {
+        let mut window = window_with(before);
+        let asked = window.ask(at(now_ms), ms(7));
+
+        let mut expected = before.to_vec();
+        let mut due = Vec::new();
+        for (index, state) in (0..).zip(&mut expected) {
+            match *state {
+                WAIT_NCF if now_ms >= 300 => *state = State::Lost,
+                WAIT_DATA if now_ms >= 500 => *state = State::BackOff { until_ms: now_ms + 7 },
+                BACK_OFF if now_ms >= 700 => {
+                    due.push(FIRST.plus(index));
+                    *state = State::Waiting { until_ms: now_ms + 100 };
+                }
+                _ => {}
+            }
+        }
+        let rule =
+            format!("`ask` at {now_ms} ms advances each packet whose deadline has come, with 1 NAK allowed");
+        expect_states(&rule, before, &expected, &window);
+        expect(format_args!("`ask` at {now_ms} ms returns the due packets among {before:?}"), due, asked);
+    }
+}
+
+/// Calls each method on a window of 3 packets, for every combination of their states.
+#[test]
+fn part_d_window_handles_every_state() {
+    let states = [BACK_OFF, WAIT_NCF, WAIT_DATA, State::Received, State::Lost];
+    for first in states {
+        for second in states {
+            for third in states {
+                let before = [first, second, third];
+                let rule = "`reach`, `ask` and `confirm` can bring a packet into each state";
+                expect_states(rule, &before, &before, &window_with(&before));
+
+                check_edges(&before);
+                check_confirm(&before);
+                check_ask(&before);
+            }
+        }
+    }
 }
 
 #[test]
@@ -309,7 +574,7 @@ fn part_d_gap_is_asked_for_after_a_random_wait() {
         expect("one NAK lists the whole gap", vec![0, 1, 2], fire_repair_timer(&mut receiver));
         wait.expect("the repair timer should be set after a gap")
     });
-    let waits: std::collections::BTreeSet<_> = waits.collect();
+    let waits: BTreeSet<_> = waits.collect();
     assert!(waits.len() > 10, "expected more than 10 different back-offs among 20 receivers, got {waits:?}");
     assert!(
         waits.iter().all(|wait| *wait <= Patience::default().back_off),
@@ -336,6 +601,21 @@ fn part_d_gap_is_asked_for_after_a_random_wait() {
             vec![first, first.plus(2), first.plus(3)],
             window.ask(at(10), ms(1)),
         );
+    }
+
+    // Each of these packets shows that packet 0 is missing.
+    for packet in [spm(1, 0, 0), rdata(1, 0)] {
+        let mut waits = BTreeSet::new();
+        for seed in 0..20 {
+            let mut receiver = new_receiver(seed, Patience::default());
+            receiver.receive(SOURCE, spm(0, 0, u32::MAX));
+            let sent = receiver.receive(SOURCE, packet.clone());
+
+            expect(format!("the gap that {packet:?} reveals causes no NAK at once"), vec![], naks(sent));
+            waits.insert(wait_for(&receiver, &Timer::Repair));
+        }
+        let rule = format!("{packet:?} reveals that packet 0 is missing, and starts a random back-off");
+        expect_that(rule, "more than 10 different ones among 20 receivers", waits.len() > 10, waits);
     }
 }
 
@@ -400,6 +680,15 @@ fn part_d_confirmation_of_another_nak_keeps_the_own_back() {
             window.ask(at(10), ms(1)),
         );
     }
+
+    // Another receiver has missed packets 0 to 3, and this one only 1 and 3.
+    let mut receiver = receiver_from(0);
+    for sqn in [0, 2, 4] {
+        receiver.receive(SOURCE, odata(sqn));
+    }
+    receiver.receive(SOURCE, self::ncf(&[0, 1, 2, 3]));
+    let rule = "an NCF confirms packets 1 and 3, although it also lists packets that have arrived";
+    expect(rule, Some(Patience::default().repair), wait_for(&receiver, &Timer::Repair));
 }
 
 #[test]
@@ -440,7 +729,7 @@ fn part_d_asks_again_when_no_confirmation_and_when_no_repair_comes() {
     );
 
     // Receivers that get the same NCF time out together, so each needs a new random back-off.
-    let waits: std::collections::BTreeSet<_> = (0..20)
+    let waits: BTreeSet<_> = (0..20)
         .map(|seed| {
             let make = || Node::Receiver(Receiver::new(vec![SOURCE], Patience::default()));
             let (mut receiver, _) = Solo::start_with(seed, NodeId(0), make);
@@ -547,6 +836,57 @@ fn part_d_nak_asks_for_no_more_packets_than_it_can_name() {
 
     check_timer_of_two_sources(TSI, other);
     check_timer_of_two_sources(other, TSI);
+
+    check_long_gap();
+    check_losses_of_two_sources();
+}
+
+/// Checks that a gap that needs 3 NAKs is requested completely, and each packet once.
+fn check_long_gap() {
+    let missing = 2 * MAX_NAK_SQNS as u32 + 1;
+    let mut receiver = new_receiver(0, Patience { size: missing, ..Patience::default() });
+    receiver.receive(SOURCE, spm(0, 0, u32::MAX));
+    receiver.receive(SOURCE, spm(1, 0, missing - 1));
+
+    let (_, sent) = receiver.fire_next_timer().expect("a timer should be set while packets are missing");
+
+    let mut requested = Vec::new();
+    for nak in naks(sent) {
+        let Packet::Nak { sqns, .. } = nak else { unreachable!() };
+        let fits = (1..=MAX_NAK_SQNS).contains(&sqns.len());
+        expect_that("a long gap is split into several NAKs", "1 to 63 packets in each", fits, sqns.len());
+        requested.extend(sqns.iter().map(|sqn| sqn.0));
+    }
+    requested.sort_unstable();
+    expect(
+        "the NAKs for a long gap list each missing packet once",
+        (0..missing).collect::<Vec<_>>(),
+        requested,
+    );
+}
+
+/// Checks that one call of `ask` serves all sessions. Each of two sources has lost its packet 0.
+fn check_losses_of_two_sources() {
+    let mut receiver = new_receiver(0, Patience { tries: 1, ..Patience::default() });
+    for tsi in [TSI, Tsi { port: 2, ..TSI }] {
+        for (number, lead) in [(Sqn(0), Sqn(u32::MAX)), (Sqn(1), Sqn(0))] {
+            receiver
+                .receive(SOURCE, Packet::Spm { tsi, number, trail: Sqn(0), lead, path: PATH, fin: false });
+        }
+    }
+
+    // The timer fires late, so that the deadlines of both sessions have passed.
+    receiver.advance(ms(1_000));
+    let (_, sent) = receiver.fire_next_timer().expect("a timer should be set while packets are missing");
+    expect("both sessions send the NAK that is due (the number of NAKs)", 2, naks(sent).len());
+
+    receiver.advance(ms(1_000));
+    receiver.fire_next_timer();
+    expect_delivered(
+        "both sessions report a loss when their last NAK times out",
+        &["lost 1", "lost 1"],
+        &mut receiver,
+    );
 }
 
 /// Checks that `Timer::Repair` follows the earliest deadline of any session. That is always the deadline of `urgent`.
@@ -597,14 +937,15 @@ fn part_d_source_expires_when_it_is_silent() {
     for _ in 0..20 {
         drop(fire_repair_timer(&mut receiver));
     }
+    receiver.receive(SOURCE, odata(1));
     let seconds = expires(&receiver);
     expect_that(
-        "the expiry timer keeps running without SPMs",
+        "the expiry timer keeps running without SPMs, even if data arrives",
         "less than 299 seconds left",
         seconds < Some(299),
         seconds,
     );
-    receiver.receive(SOURCE, spm(0, 0, 1));
+    receiver.receive(SOURCE, spm(0, 0, u32::MAX));
     let seconds = expires(&receiver);
     expect_that(
         "a duplicate SPM does not restart the expiry timer",
@@ -643,6 +984,113 @@ fn part_d_spm_reveals_the_loss_of_the_last_packet() {
     expect("an older SPM is ignored", None, wait_for(&receiver, &Timer::Repair));
     receiver.receive(SOURCE, spm(0, 0, 0));
     expect("SPM 0 is newer than SPM 4,294,967,295", vec![0], fire_repair_timer(&mut receiver));
+
+    // A heartbeat is delayed, and arrives after the SPM that ends the session.
+    let mut receiver = receiver_from(0);
+    receiver.receive(SOURCE, odata(1));
+    receiver.receive(SOURCE, fin(2, 0, 1));
+    receiver.receive(SOURCE, spm(1, 0, 1));
+    receiver.receive(SOURCE, rdata(0, 0));
+    let last = receiver.take_outputs().pop();
+    expect("an older SPM does not undo a `fin` (the last output)", Some(Output::Ended { tsi: TSI }), last);
+}
+
+#[test]
+fn part_d_fin_reveals_a_lost_last_packet() {
+    // Packet 7 is the source's last. It is lost, and so is every heartbeat before the SPM with `fin`.
+    let before_fin = || {
+        let mut receiver = receiver_from(6);
+        receiver.receive(SOURCE, odata(6));
+        receiver.take_outputs();
+        receiver
+    };
+
+    let mut receiver = before_fin();
+    receiver.receive(SOURCE, fin(1, 6, 7));
+    let_naks_time_out(&mut receiver);
+    expect(
+        "packet 7 never arrived, so its loss is reported before the end (only `lead` = 7 in the SPM with `fin` \
+         shows that it exists)",
+        vec![Output::Lost { tsi: TSI, packets: 1 }, Output::Ended { tsi: TSI }],
+        receiver.take_outputs(),
+    );
+
+    // This time, the source is still there to repair it.
+    let mut receiver = before_fin();
+    let sent = receiver.receive(SOURCE, fin(1, 6, 7));
+    expect("packet 7 backs off before its NAK, also after a `fin`", vec![], naks(sent));
+    expect("packet 7 is requested after a `fin`", vec![7], fire_repair_timer(&mut receiver));
+    receiver.advance(ms(10));
+    receiver.receive(SOURCE, ncf(&[7]));
+    let rule = "an NCF confirms packet 7 after a `fin` (the time until `Timer::Repair`)";
+    expect(rule, Some(Patience::default().repair), wait_for(&receiver, &Timer::Repair));
+    receiver.receive(SOURCE, rdata(7, 6));
+    expect_delivered("the repair of packet 7 is delivered after a `fin`", &["7"], &mut receiver);
+
+    // The source has also sent packet 8, and its window no longer holds packet 7.
+    let mut receiver = before_fin();
+    receiver.receive(SOURCE, odata(8));
+    receiver.receive(SOURCE, fin(1, 8, 8));
+    expect_delivered("the trailing edge of a `fin` makes packet 7 lost", &["lost 1", "8"], &mut receiver);
+
+    let mut receiver = before_fin();
+    receiver.receive(SOURCE, fin(1, 6, 6));
+    let rule = "a `fin` ends the session at once if no packet is missing";
+    expect(rule, vec![Output::Ended { tsi: TSI }], receiver.take_outputs());
+}
+
+#[test]
+fn part_d_naks_wait_for_an_address() {
+    // The first SPM of a session can have any number, and can also be its last.
+    for first_spm in [spm(0, 0, 4), spm(u32::MAX, 0, 4), fin(9, 0, 4)] {
+        // Data starts the session. Packet 1 is missing, and its back-off ends while the address is unknown.
+        let mut receiver = new_receiver(0, Patience::default());
+        receiver.receive(SOURCE, odata(0));
+        receiver.receive(SOURCE, odata(2));
+        receiver.advance(Patience::default().back_off);
+        let sent = receiver.receive(SOURCE, odata(3));
+        expect("no NAK is sent before an SPM has provided the address", vec![], naks(sent));
+        receiver.receive(NodeId(2), Packet::Spmr { tsi: TSI });
+        let wait = wait_for(&receiver, &Timer::SpmIsDue(TSI));
+        let rule = "neither data nor another receiver's SPMR cancels the request for an SPM";
+        expect_that(rule, "`Timer::SpmIsDue` is set", wait.is_some(), wait);
+
+        let sent = receiver.receive(SOURCE, first_spm.clone());
+
+        let rule = |text: &str| format!("{text} (the session's first SPM is {first_spm:?})");
+        let nak = Packet::Nak { tsi: TSI, sqns: vec![Sqn(1)], source: PATH };
+        expect(rule("the NAK that is due is sent once the address is known"), vec![nak], naks(sent));
+        expect(rule("an SPM cancels `Timer::SpmIsDue`"), None, wait_for(&receiver, &Timer::SpmIsDue(TSI)));
+        let expiry = wait_for(&receiver, &Timer::Expiry(TSI));
+        expect(rule("an SPM restarts `Timer::Expiry`"), Some(Duration::from_secs(300)), expiry);
+        expect(rule("the leading edge reveals packet 4"), vec![4], fire_repair_timer(&mut receiver));
+    }
+
+    check_packets_before_the_first_spm();
+
+    // A later SPM announces another address.
+    let mut receiver = receiver_from(0);
+    let path = Ipv4Addr::new(10, 0, 0, 9);
+    receiver.receive(
+        SOURCE,
+        Packet::Spm { tsi: TSI, number: Sqn(1), trail: Sqn(0), lead: Sqn(0), path, fin: false },
+    );
+    let (_, sent) = receiver.fire_next_timer().expect("a timer should be set while a packet is missing");
+    let nak = Packet::Nak { tsi: TSI, sqns: vec![Sqn(0)], source: path };
+    expect("a NAK names the address of the newest SPM", vec![nak], naks(sent));
+}
+
+/// Checks that a trailing edge and an NCF take effect in a session that has no address yet.
+fn check_packets_before_the_first_spm() {
+    let mut receiver = new_receiver(0, Patience::default());
+    receiver.receive(SOURCE, odata(0));
+    receiver.receive(SOURCE, rdata(2, 2));
+    expect_delivered("a loss is reported without waiting for an SPM", &["0", "lost 1", "2"], &mut receiver);
+
+    receiver.receive(SOURCE, ncf(&[3]));
+    receiver.receive(SOURCE, spm(5, 2, 3));
+    let rule = "an NCF confirms packet 3 before the first SPM (the time until `Timer::Repair`)";
+    expect(rule, Some(Patience::default().repair), wait_for(&receiver, &Timer::Repair));
 }
 
 #[test]
@@ -650,8 +1098,13 @@ fn part_d_late_receiver_asks_for_nothing_of_the_past() {
     let make = || Node::Receiver(Receiver::new(vec![SOURCE], Patience::default()));
     let (mut receiver, _) = Solo::start(NodeId(0), make);
     receiver.receive(SOURCE, odata(70));
+    expect_delivered(
+        "a session starts at its first data packet, even without an SPM",
+        &["70"],
+        &mut receiver,
+    );
     receiver.receive(SOURCE, spm(3, 20, 70));
-    expect_delivered("a session starts at its first data packet", &["70"], &mut receiver);
+    expect_delivered("packets from before the session are not reported as lost", &[], &mut receiver);
     expect(
         "a late joiner requests no older packets (the time until `Timer::Repair`)",
         None,
@@ -729,6 +1182,26 @@ fn part_d_loss_beyond_repair_is_told_before_the_next_message() {
         );
         expect("`read` advances the window past lost packets", first.plus(7), window.next());
     }
+
+    // Packet 1 is missing. A repair shows that the source has evicted it, whether that repair is new or not.
+    for (repaired, expected) in [(3, &["lost 1", "2", "3"][..]), (2, &["lost 1", "2"][..])] {
+        let mut receiver = receiver_from(1);
+        receiver.receive(SOURCE, odata(2));
+        receiver.receive(SOURCE, rdata(repaired, 2));
+        let rule =
+            format!("RDATA {repaired} with the trailing edge 2 makes packet 1 lost, while 2 is buffered");
+        expect_delivered(&rule, expected, &mut receiver);
+    }
+
+    // Packets 0 and 1 are known to be missing. Packet 2 is sent and evicted between two SPMs.
+    let mut receiver = receiver_from(0);
+    receiver.receive(SOURCE, spm(1, 0, 1));
+    receiver.receive(SOURCE, spm(2, 3, 4));
+    expect_delivered(
+        "an SPM's trailing edge also covers packets that it reveals itself",
+        &["lost 3"],
+        &mut receiver,
+    );
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Part E: the wire format. The golden datagrams were captured between sockets of libzmq 4.3.4.
 
 use mcast::packet::MAX_NAK_SQNS;
+use mcast::stream::MOST_DATA;
 use mcast::wire::{WireError, decode, encode};
 use mcast::{Data, Packet, Sqn, Tsi};
 use simnet::local::mutation::Mutations;
@@ -69,6 +70,39 @@ fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
+/// Returns packets that the captures lack, with their bytes according to the handout. No two fields of a packet
+/// are equal, and payloads and lists have their smallest and largest sizes.
+fn constructed() -> Vec<(Packet, Vec<u8>)> {
+    let tsi = TSI;
+    let number = Sqn(0x0102_0304);
+    let trail = Sqn(0xffff_fffe);
+    let sqn = Sqn(0x0a0b_0c0d);
+    let mut cases = Vec::new();
+    // `header` is the ports, the type and the options byte. `rest` begins with the payload's length.
+    let mut add = |packet: Packet, header: &str, rest: &str| {
+        cases.push((packet, sealed(hex(&format!("{header} 0000 b7c6d1bc038a {rest}")))));
+    };
+
+    let fields = "0000 01020304 fffffffe 0a0b0c0d 00010000 0a4d0001";
+    add(Packet::Spm { tsi, number, trail, lead: sqn, path: PATH, fin: false }, "f4b515b3 0000", fields);
+    let fin = Packet::Spm { tsi, number, trail, lead: sqn, path: PATH, fin: true };
+    add(fin, "f4b515b3 0001", &format!("{fields} 00040008 8e040000"));
+
+    for (byte, length) in [(0xab_u8, 0), (0xab, 1), (0x00, 2), (0xab, MOST_DATA)] {
+        let tsdu = data(&vec![byte; length]);
+        let rest = format!("{length:04x} 0a0b0c0d fffffffe {}", format!("{byte:02x}").repeat(length));
+        add(Packet::Odata { tsi, sqn, trail, tsdu: tsdu.clone() }, "f4b515b3 0400", &rest);
+        add(Packet::Rdata { tsi, sqn, trail, tsdu }, "f4b515b3 0500", &rest);
+    }
+
+    let sqns = vec![trail, Sqn(0), Sqn(7), sqn];
+    let rest =
+        "0000 fffffffe 00010000 0a4d0001 00010000 efc00101 00040014 82100000 00000000 00000007 0a0b0c0d";
+    add(Packet::Nak { tsi, sqns: sqns.clone(), source: PATH }, "15b3f4b5 0803", rest);
+    add(Packet::Ncf { tsi, sqns, source: PATH }, "f4b515b3 0a03", rest);
+    cases
+}
+
 #[test]
 fn part_e_packets_have_the_bytes_of_libzmq() {
     for (packet, bytes) in golden() {
@@ -78,6 +112,17 @@ fn part_e_packets_have_the_bytes_of_libzmq() {
             encode(&packet, GROUP, PORT).as_deref(),
         );
     }
+
+    for (packet, bytes) in constructed() {
+        let rule = format!("{packet:?} is encoded in the format of the handout");
+        expect(rule, Some(bytes), encode(&packet, GROUP, PORT));
+    }
+
+    // The group's address is the last field of a NAK without a list.
+    let group = Ipv4Addr::new(239, 9, 8, 7);
+    let nak = Packet::Nak { tsi: TSI, sqns: vec![Sqn(0)], source: PATH };
+    let bytes = encode(&nak, group, PORT).expect("it is a packet");
+    expect("a NAK ends with the address of the given group", Some(&group.octets()), bytes.last_chunk::<4>());
 }
 
 #[test]
@@ -85,11 +130,20 @@ fn part_e_datagrams_of_libzmq_are_read() {
     for (packet, bytes) in golden() {
         expect(format!("libzmq's datagram {bytes:02x?} is decoded"), Ok(packet), decode(&bytes, PORT));
     }
-    // Insert an option of the unknown type 0x11 into an SPM, an ODATA, a NAK list and an SPM with `fin`. Each
-    // case names the golden datagram, the bytes that its options occupy, and the new options.
+    for (packet, bytes) in constructed() {
+        expect("a datagram in the format of the handout is decoded", Ok(packet), decode(&bytes, PORT));
+    }
+
+    // Insert an option of the unknown type 0x11 into each kind of packet, alone, or before or after a known
+    // option. Each case names the golden datagram, the bytes that its options occupy, and the new options.
     for (index, old, options) in [
         (0, 36..36, "0004000c 91080000 00000063"),
         (1, 24..24, "0004000c 91080000 00000063"),
+        (2, 24..24, "0004000c 91080000 00000063"),
+        (3, 36..36, "0004000c 91080000 00000063"),
+        (4, 36..36, "0004000c 91080000 00000063"),
+        (5, 36..48, "00040014 02080000 00000013 91080000 00000063"),
+        (6, 36..44, "00040010 0e040000 91080000 00000063"),
         (5, 36..48, "00040014 11080000 00000063 82080000 00000013"),
         (6, 36..44, "00040010 11080000 00000063 8e040000"),
     ] {
@@ -98,9 +152,12 @@ fn part_e_datagrams_of_libzmq_are_read() {
         bytes.splice(old, hex(options));
         expect("unknown options are skipped", Ok(packet), decode(&sealed(bytes), PORT));
     }
-    let (_, mut bytes) = golden().swap_remove(0);
-    bytes[4] = 0x07;
-    expect("an unknown type is rejected", Err(WireError::Type(7)), decode(&sealed(bytes), PORT));
+
+    for kind in [0x07, 0x09, 0x0d] {
+        let (_, mut bytes) = golden().swap_remove(0);
+        bytes[4] = kind;
+        expect("an unknown type is rejected", Err(WireError::Type(kind)), decode(&sealed(bytes), PORT));
+    }
 }
 
 #[test]
@@ -174,8 +231,8 @@ fn part_e_checksum_carries_as_often_as_it_must() {
 
 #[test]
 fn part_e_data_are_as_long_as_their_head_says() {
-    for (packet, mut bytes) in golden() {
-        if matches!(packet, Packet::Odata { .. }) {
+    for (packet, mut bytes) in golden().into_iter().chain(constructed()) {
+        if matches!(packet, Packet::Odata { .. } | Packet::Rdata { .. }) {
             // Appending a zero byte does not change the checksum, so only the length field can reveal it.
             bytes.push(0);
             let got = decode(&bytes, PORT);
@@ -187,6 +244,16 @@ fn part_e_data_are_as_long_as_their_head_says() {
             );
         }
     }
+
+    // The payload's length also counts when options precede it.
+    let (_, mut bytes) = golden().swap_remove(1);
+    bytes[5] |= 1;
+    bytes.splice(24..24, hex("0004000c 91080000 00000063"));
+    bytes.push(0);
+    let got = decode(&sealed(bytes), PORT);
+    let rule = "an extra byte after an ODATA with options is rejected";
+    expect_that(rule, "WireError::Length", matches!(got, Err(WireError::Length(_))), got);
+
     for (packet, bytes) in golden() {
         for length in 16..bytes.len() {
             let got = decode(&sealed(bytes[..length].to_vec()), PORT);

@@ -128,9 +128,25 @@ impl<S: StateMachine> Client<S> {
         ctx.set_timer(Timer::Retry, self.retry);
     }
 
-    /// Handles a member's reply.
+    /// Handles a reply from the member `from`. If that member has answered as the leader, the next request goes to it,
+    /// even if the reply was so slow that the client has meanwhile retried with another member.
+    pub(crate) fn receive(&mut self, from: NodeId, tag: u64, reply: Reply<S>, ctx: &mut Ctx<'_, S>) {
+        let is_from_leader = self.awaits(tag) && !matches!(reply, Reply::NotLeader { .. });
+        if is_from_leader && let Some(index) = self.members.iter().position(|member| *member == from) {
+            self.target = index;
+        }
+        self.answered(tag, reply, ctx);
+    }
+
+    /// Returns whether `tag` belongs to the request in flight.
+    fn awaits(&self, tag: u64) -> bool {
+        self.is_waiting && tag == self.tag
+    }
+
+    /// Handles a reply as if it came from the member that got the latest copy of the request.
+    /// [`Node::Client`](crate::Node::Client) knows the sender, and continues with that member instead.
     pub fn answered(&mut self, tag: u64, reply: Reply<S>, ctx: &mut Ctx<'_, S>) {
-        if tag != self.tag || !self.is_waiting {
+        if !self.awaits(tag) {
             return;
         }
         match reply {

@@ -28,7 +28,23 @@ impl LeaderHint {
         self.members[self.target]
     }
 
-    /// Records that the leader has answered a request.
+    /// Records that the current [`target`](Self::target) has answered a request as the leader.
+    ///
+    /// A slow reply can arrive after its request has timed out, when the target has moved on. To return to the
+    /// member that has answered, treat its reply as a redirect:
+    ///
+    /// ```
+    /// # use raft::leader_hint::LeaderHint;
+    /// # use simnet::NodeId;
+    /// let leader = NodeId(0);
+    /// let mut hint = LeaderHint::new(vec![leader, NodeId(1), NodeId(2)]);
+    /// hint.timed_out(leader);
+    ///
+    /// // The leader's reply arrives after all.
+    /// hint.answered();
+    /// hint.redirected(hint.target(), Some(leader));
+    /// assert_eq!(hint.target(), leader);
+    /// ```
     pub fn answered(&mut self) {
         self.redirects = 0;
     }

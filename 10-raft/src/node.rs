@@ -120,7 +120,7 @@ impl<S: StateMachine> Process for Node<S> {
     fn receive(&mut self, from: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
         match (self, message) {
             (Node::Member(member), message) => member.receive(from, message, ctx),
-            (Node::Client(client), Message::Reply { tag, reply }) => client.answered(tag, reply, ctx),
+            (Node::Client(client), Message::Reply { tag, reply }) => client.receive(from, tag, reply, ctx),
             // Clients ignore everything except replies.
             (Node::Client(_), _) => {}
         }

@@ -215,7 +215,7 @@ impl Peer {
         }
         match message {
             Message::Log(raft::Message::Reply { tag, reply }) => {
-                if let Some((task, result)) = self.registrar.answered(tag, reply, ctx) {
+                if let Some((task, result)) = self.registrar.receive(from, tag, reply, ctx) {
                     self.on_task_done(task, result, ctx);
                 }
             }

@@ -159,6 +159,28 @@ impl Registrar {
         ctx.set_timer(Timer::Registrar, self.retry);
     }
 
+    /// Like [`answered`](Self::answered), for a reply from the member `from`. If that member has answered as the
+    /// leader, the next request goes to it, even if the registrar has meanwhile retried with another member.
+    #[allow(dead_code, reason = "files from an earlier starter do not call it")]
+    pub(crate) fn receive(
+        &mut self,
+        from: NodeId,
+        tag: u64,
+        reply: Reply<Registry>,
+        ctx: &mut Ctx<'_>,
+    ) -> Option<(Task, Result<Response, u64>)> {
+        let is_from_leader = self.awaits(tag) && !matches!(reply, Reply::NotLeader { .. });
+        if is_from_leader && let Some(index) = self.index_of(Some(from)) {
+            self.target = index;
+        }
+        self.answered(tag, reply, ctx)
+    }
+
+    /// Returns whether `tag` belongs to the request in flight.
+    fn awaits(&self, tag: u64) -> bool {
+        tag == self.tag && !self.tasks.is_empty()
+    }
+
     /// Handles a Raft reply. If it completes a task, returns that task with `Ok` and the registry's response,
     /// or with `Err` and the incarnation number for [`Task::Live`].
     pub fn answered(
@@ -167,7 +189,7 @@ impl Registrar {
         reply: Reply<Registry>,
         ctx: &mut Ctx<'_>,
     ) -> Option<(Task, Result<Response, u64>)> {
-        if tag != self.tag || self.tasks.is_empty() {
+        if !self.awaits(tag) {
             return None;
         }
         let result = match reply {

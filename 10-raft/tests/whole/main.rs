@@ -19,6 +19,7 @@ mod overload;
 mod program;
 mod sessions;
 mod slow_link;
+mod slow_replies;
 mod stale_disk;
 mod stale_round;
 mod state_machine_check;

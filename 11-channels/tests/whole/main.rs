@@ -9,4 +9,5 @@ mod limits;
 mod older_versions;
 mod overload;
 mod program;
+mod registrar;
 mod service;

@@ -44,7 +44,7 @@ impl Campaign<'_> {
 
         work_limit::with_timeout(self.explanation_timeout, || {
             // `SIMNET_KEPT=0` is meant for tools that run the tests on many solutions, and need only the verdict.
-            let has_details = !self.settings.skip_saved_seeds;
+            let has_details = !self.settings.is_verdict_only;
             let recorded = prints::mark(has_details, || attempt_quietly(test, Trial::new(seed, true)));
             let comparison = first.compare(&recorded);
             if matches!(comparison, Repetition::Different(_)) {

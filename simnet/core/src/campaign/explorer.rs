@@ -6,6 +6,7 @@
 
 use super::trial::{Attempt, Test, attempt};
 use super::{RunMode, Trial};
+use crate::judge::monitor::Violation;
 pub use crate::sim::position::{Advance, InFlight, NodeSummary, PendingTimer, Position};
 use crate::sim::position::{PROBE, Probe};
 use crate::sim::scenario::{Deviation, End, Scenario};
@@ -45,25 +46,43 @@ impl Request {
 
     /// Replays `scenario` in the simulation that `test` creates.
     pub fn answer(&self, scenario: &Scenario, test: Test<'_>) -> Response {
-        let script = Arc::new(scenario.script.clone());
-        let trial = |mode| Trial { seed: scenario.seed, record: true, mode };
-        let lab = scenario.lab.clone().unwrap_or_default();
-        PROBE.set(Probe { nodes: scenario.nodes.clone(), lab, advance: self.advance.clone(), found: None });
-        let attempted = attempt(test, trial(RunMode::Explored(script.clone())));
-
-        let Some(found) = PROBE.take().found else { return Err(explain_missing_position(attempted)) };
-        drop(attempted);
-        let mut position = found?;
-
+        let mut position = self.find_position(scenario, test)?;
         if self.with_assertions && position.violation.is_none() {
-            let replayed = attempt(test, trial(RunMode::Scripted(script)));
-            // A panic in the test's own code is never shrunk to a schedule. Here it only means that the schedule
-            // omits steps that the test expects.
-            if let Ok(sim) = replayed {
-                position.violation = sim.results().violation.cloned();
-            }
+            position.violation = check_assertions(scenario, test);
         }
         Ok(position)
+    }
+
+    /// Runs `test` to the end of `scenario` and the appended steps, and returns the position there.
+    ///
+    /// The test owns its simulation, and may panic after the last step instead of returning it. The request and the
+    /// position therefore pass through the thread-local `PROBE`, which the simulation reads and fills in.
+    fn find_position(&self, scenario: &Scenario, test: Test<'_>) -> Response {
+        PROBE.set(Probe {
+            nodes: scenario.nodes.clone(),
+            lab: scenario.lab.clone().unwrap_or_default(),
+            advance: self.advance.clone(),
+            found: None,
+        });
+        let mode = RunMode::Explored(Arc::new(scenario.script.clone()));
+        let attempted = attempt(test, Trial { seed: scenario.seed, record: true, mode });
+
+        let probe = PROBE.take();
+        match probe.found {
+            Some(response) => response,
+            None => Err(explain_missing_position(attempted)),
+        }
+    }
+}
+
+/// Replays `scenario` as an ordinary run of `test`, whose assertions then apply, and returns the run's violation.
+fn check_assertions(scenario: &Scenario, test: Test<'_>) -> Option<Violation> {
+    let mode = RunMode::Scripted(Arc::new(scenario.script.clone()));
+    match attempt(test, Trial { seed: scenario.seed, record: true, mode }) {
+        Ok(sim) => sim.results().violation.cloned(),
+        // A panic in the test's own code is never shrunk to a schedule. Here it only means that the schedule omits
+        // steps that the test expects.
+        Err(_) => None,
     }
 }
 

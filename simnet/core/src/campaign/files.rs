@@ -56,7 +56,7 @@ impl Campaign<'_> {
     /// # Panics
     /// Panics with the failure report if one of them still fails.
     pub(super) fn retry_saved_seeds(&self, trial: Test<'_>) {
-        if self.settings.skip_saved_seeds {
+        if self.settings.is_verdict_only {
             return;
         }
         let mut saved = self.saved_seeds();
@@ -83,7 +83,7 @@ impl Campaign<'_> {
     }
 
     pub(super) fn save_seed(&self, seed: u64) {
-        if !self.settings.skip_saved_seeds {
+        if !self.settings.is_verdict_only {
             let mut saved = self.saved_seeds();
             saved.insert(seed, self.number());
             self.write_saved_seeds(&saved);

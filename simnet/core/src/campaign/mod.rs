@@ -214,7 +214,7 @@ impl<'a> Campaign<'a> {
             return self.run_one(seed, trial);
         }
 
-        if !self.settings.skip_saved_seeds {
+        if !self.settings.is_verdict_only {
             self.replay_saved_scenarios(self.number(), trial);
         }
         self.retry_saved_seeds(trial);

@@ -16,7 +16,7 @@ pub(super) struct Settings {
     /// `SIMNET_SCENARIO`: run this scenario file instead of any seeds.
     pub scenario: Option<PathBuf>,
     /// `SIMNET_KEPT=0`: do not retry saved seeds, save failing seeds, or shrink failing runs.
-    pub skip_saved_seeds: bool,
+    pub is_verdict_only: bool,
 }
 
 impl Settings {
@@ -27,7 +27,7 @@ impl Settings {
             seed: number("SIMNET_SEED"),
             trace: std::env::var_os("SIMNET_TRACE").map(PathBuf::from),
             scenario: std::env::var_os("SIMNET_SCENARIO").map(PathBuf::from),
-            skip_saved_seeds: std::env::var("SIMNET_KEPT").is_ok_and(|saved| saved == "0"),
+            is_verdict_only: std::env::var("SIMNET_KEPT").is_ok_and(|saved| saved == "0"),
         }
     }
 }

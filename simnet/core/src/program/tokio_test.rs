@@ -44,7 +44,7 @@ pub fn run_tokio_test<F: Future<Output: Ends> + 'static>(id: TestId, body: fn() 
     };
     // With one thread, the output of the seeds is not interleaved.
     let campaign = Campaign::new(id).seeds(SEEDS).threads(1).repeated_by(&command);
-    campaign.without_shrinking().in_fresh_processes().run(|trial| run_seed(trial, candidates, body));
+    campaign.verdict_only().in_fresh_processes().run(|trial| run_seed(trial, candidates, body));
 }
 
 fn faults_from_environment() -> FaultSet {

@@ -13,21 +13,22 @@ use std::cell::Cell;
 use std::thread;
 
 thread_local! {
-    /// Whether this thread's current campaign uses the interception layer without fresh processes.
-    pub(super) static IS_NEEDED: Cell<bool> = const { Cell::new(false) };
+    /// Whether [`confirm`] starts a process. It is set while this thread's campaign uses the interception layer
+    /// without fresh processes.
+    pub(super) static CONFIRMS_REPLAYS: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Compares `first`, which repeats in this process, with the run that its replay command would perform.
 pub(in crate::campaign) fn confirm(first: &Outcome) -> Repetition {
     // A fresh process forwards its warnings, and nobody reads its reports.
-    if !IS_NEEDED.get() || warnings::is_forwarding() {
+    if !CONFIRMS_REPLAYS.get() || warnings::is_forwarding() {
         return Repetition::Same;
     }
     if thread::current().name().is_none() {
         return Repetition::Unconfirmed("the campaign was not started on the test's own thread".to_owned());
     }
 
-    let earlier = vec![EarlierCampaign::RunsAgain; super::EARLIER.with_borrow(Vec::len)];
+    let earlier = vec![EarlierCampaign::RunsAgain; super::EARLIER_CAMPAIGNS.with_borrow(Vec::len)];
     let program = TestProgram::of_this_thread(earlier).replaying(first.seed);
     work_limit::with_timeout(EXPLANATION_TIMEOUT, || {
         let fresh =

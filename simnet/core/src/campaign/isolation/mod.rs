@@ -2,6 +2,8 @@
 //!
 //! With the interception layer, each run has a new thread, which resets thread-local state. With
 //! [`Campaign::in_fresh_processes`], it has a new process, which also resets every `static`.
+//!
+//! A `Job` describes one run. The module `parent` starts a process for it, and `child` performs it in that process.
 
 mod child;
 pub(super) mod confirmation;
@@ -21,8 +23,9 @@ use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 thread_local! {
-    /// The results of the campaigns that this thread's test has finished.
-    static EARLIER: RefCell<Vec<EarlierCampaign>> = const { RefCell::new(Vec::new()) };
+    /// The results of the campaigns that this thread's test has finished. A fresh process starts the test from the
+    /// beginning, and uses them to skip those campaigns.
+    static EARLIER_CAMPAIGNS: RefCell<Vec<EarlierCampaign>> = const { RefCell::new(Vec::new()) };
 }
 
 impl Campaign<'_> {
@@ -39,10 +42,11 @@ impl Campaign<'_> {
         self
     }
 
-    /// Reports a failure without shrinking or saving it, as `SIMNET_KEPT=0` does.
+    /// Makes the campaign give only its verdict, as `SIMNET_KEPT=0` does. It does not shrink or save a failure, and
+    /// does not retry saved ones.
     #[cfg(feature = "stand-in")]
-    pub(crate) fn without_shrinking(mut self) -> Self {
-        self.settings.skip_saved_seeds = true;
+    pub(crate) fn verdict_only(mut self) -> Self {
+        self.settings.is_verdict_only = true;
         self
     }
 
@@ -68,8 +72,9 @@ impl Campaign<'_> {
         });
     }
 
+    /// Runs `seed` twice with a trace and once without, and panics unless all 3 runs are the same.
     fn check_repeats(&self, seed: u64, test: Test<'_>) {
-        let _compared = ScopedSetting::new(&CHECKING_DETERMINISM, true);
+        let _setting = ScopedSetting::new(&CHECKING_DETERMINISM, true);
         let runs = [true, true, false].map(|record| test(&Trial::new(seed, record)));
         let advice =
             format!("  seed: {seed}\n  see \"Sources of nondeterminism\" in the docs of `simnet::program`");
@@ -101,18 +106,21 @@ impl Campaign<'_> {
         #[cfg(feature = "intercept")]
         crate::intercept::check_setup();
 
+        // A failing campaign panics. The test may catch that and continue, so the failure is stored too.
         let result = catch_unwind(AssertUnwindSafe(|| {
             if self.has_fresh_processes {
-                let program = TestProgram::of_this_thread(EARLIER.with_borrow(Vec::clone));
+                let program = TestProgram::of_this_thread(EARLIER_CAMPAIGNS.with_borrow(Vec::clone));
                 campaign(&|trial| program.run(Job::new(trial)).into_run())
             } else if cfg!(feature = "intercept") {
-                let _confirmed = ScopedSetting::new(&confirmation::IS_NEEDED, true);
+                // The runs share this process's `static`s, so a failure may depend on earlier seeds. Its replay is
+                // therefore tried in a fresh process before the report promises it.
+                let _setting = ScopedSetting::new(&confirmation::CONFIRMS_REPLAYS, true);
                 campaign(&|trial| Job::new(trial).run(test).into_run())
             } else {
                 campaign(test)
             }
         }));
-        EARLIER.with_borrow_mut(|earlier| earlier.push(EarlierCampaign::of(&result)));
+        EARLIER_CAMPAIGNS.with_borrow_mut(|earlier| earlier.push(EarlierCampaign::of(&result)));
         result.unwrap_or_else(|panic| resume_unwind(panic))
     }
 }

@@ -85,20 +85,38 @@ struct Change {
     command: DirectoryCommand,
 }
 
+/// How far a command has got with its change. `SHARDS PLACEMENT` makes none, so it stays in `Preparing`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Phase {
+    /// The command gets the placement, and looks for the leaders of the groups. A forced removal stays in this phase
+    /// until its group is retired.
+    Preparing,
+    /// The `Join` or `Leave` of this group has been sent to the directory.
+    Sent(GroupId),
+    /// The directory has accepted the change of this group. The command queries it until the moves have finished.
+    Accepted(GroupId),
+}
+
+/// The state of a command's latest request to the directory. A command has at most one request in flight.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Request {
+    /// No request is in flight, and no response is stored.
+    Idle,
+    InFlight(TaskId),
+    Answered(Response),
+}
+
 /// A `SHARDS` command in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct AdminTask {
     admin: Admin,
+    /// When the command began.
     since: Time,
     /// How long the command waits for leaders before it gives up.
     timeout: Duration,
-    /// The request that the directory has not answered yet.
-    pub request: Option<TaskId>,
-    /// The directory's latest response.
-    pub response: Option<Response>,
-    /// The group whose `Join` or `Leave` has been sent.
-    changed: Option<GroupId>,
-    /// The groups that the command is waiting for.
+    phase: Phase,
+    request: Request,
+    /// The groups whose leaders the command is still looking for.
     pub needed: BTreeSet<GroupId>,
 }
 
@@ -108,15 +126,32 @@ impl AdminTask {
             admin,
             since,
             timeout,
-            request: None,
-            response: None,
-            changed: None,
+            phase: Phase::Preparing,
+            request: Request::Idle,
             needed: BTreeSet::new(),
         }
     }
 
     pub fn is_adding(&self) -> bool {
         matches!(self.admin, Admin::Add(_))
+    }
+
+    /// Returns the request that the directory has not answered yet, if there is one.
+    pub fn request_in_flight(&self) -> Option<TaskId> {
+        match self.request {
+            Request::InFlight(task) => Some(task),
+            Request::Idle | Request::Answered(_) => None,
+        }
+    }
+
+    /// Stores the directory's response to the request in flight, for the next [`poll`](Self::poll).
+    pub fn on_response(&mut self, response: Response) {
+        if let Phase::Sent(group) = self.phase
+            && matches!(response, Response::Placement(_))
+        {
+            self.phase = Phase::Accepted(group);
+        }
+        self.request = Request::Answered(response);
     }
 
     /// Makes progress, and returns the report once the command is complete. `listed` holds the groups whose
@@ -135,6 +170,7 @@ impl AdminTask {
         if let Admin::ForceRemove(group) = self.admin {
             return self.poll_forced_removal(group, client, dispatcher, mismatches, now);
         }
+
         self.check_space(&dispatcher.moves, now)?;
         let Some(placement) = self.poll_placement(client, now)? else { return Ok(None) };
         let change = self.unsent_change(&placement, listed, mismatches)?;
@@ -167,7 +203,7 @@ impl AdminTask {
         now: Time,
     ) -> Result<Option<Report>, String> {
         let mut next = DirectoryCommand::Query;
-        match self.response.take() {
+        match self.take_response() {
             Some(Response::Refused(why)) => return Err(why),
             Some(Response::Placement(placement)) => {
                 let mut others = involved_groups(&placement, None);
@@ -178,7 +214,7 @@ impl AdminTask {
                 if is_unused && !placement.retired.contains(&group) {
                     next = DirectoryCommand::Leave(group);
                 } else if is_unused {
-                    self.changed = Some(group);
+                    self.phase = Phase::Accepted(group);
                     if self.needed.is_empty() || now >= self.since + LEADER_SEARCH_TIME {
                         return Ok(Some(self.report(&placement, others, dispatcher, mismatches)));
                     }
@@ -193,22 +229,45 @@ impl AdminTask {
                 "the removal is incomplete, because group {silent} has not responded in time; next: check `shards placement`, and repeat the command"
             ));
         }
-        if self.request.is_none() {
-            self.request = Some(client.administer(next));
-        }
+        self.send_unless_in_flight(next, client);
         Ok(None)
+    }
+
+    /// Removes and returns the directory's response, if one is stored.
+    fn take_response(&mut self) -> Option<Response> {
+        match std::mem::replace(&mut self.request, Request::Idle) {
+            Request::Answered(response) => Some(response),
+            unanswered => {
+                self.request = unanswered;
+                None
+            }
+        }
+    }
+
+    /// Sends `command` to the directory, unless an earlier request is still in flight.
+    fn send_unless_in_flight(&mut self, command: DirectoryCommand, client: &mut Client) {
+        if self.request_in_flight().is_none() {
+            self.request = Request::InFlight(client.administer(command));
+        }
+    }
+
+    /// Returns the group whose `Join` or `Leave` has been sent.
+    fn changed_group(&self) -> Option<GroupId> {
+        match self.phase {
+            Phase::Preparing => None,
+            Phase::Sent(group) | Phase::Accepted(group) => Some(group),
+        }
     }
 
     /// Returns whether the command has waited for too long to make its change, or to get a placement.
     fn has_timed_out(&self, now: Time) -> bool {
-        self.changed.is_none() && now >= self.since + self.timeout
+        self.phase == Phase::Preparing && now >= self.since + self.timeout
     }
 
     /// Fails if the directory has accepted the change, and a move has waited too long for disk space.
     fn check_space(&self, moves: &MoveGuard, now: Time) -> Result<(), String> {
-        if let Some(GroupId(group)) = self.changed
+        if let Phase::Accepted(GroupId(group)) = self.phase
             && let Some(shortage) = moves.shortage()
-            && matches!(self.response, Some(Response::Placement(_)))
             && now >= self.since.max(shortage.since) + SPACE_TIMEOUT
         {
             let change = if self.is_adding() { "addition" } else { "removal" };
@@ -222,10 +281,12 @@ impl AdminTask {
     /// Returns the placement that the command needs, or queries the directory for it. After a change, only a
     /// balanced placement will do.
     fn poll_placement(&mut self, client: &mut Client, now: Time) -> Result<Option<Placement>, String> {
-        match &self.response {
-            Some(Response::Refused(why)) => return Err(why.clone()),
-            Some(Response::Placement(placement)) if self.changed.is_none() || placement.is_balanced() => {
-                if let Some(group) = self.changed
+        match &self.request {
+            Request::Answered(Response::Refused(why)) => return Err(why.clone()),
+            Request::Answered(Response::Placement(placement))
+                if self.phase == Phase::Preparing || placement.is_balanced() =>
+            {
+                if let Some(group) = self.changed_group()
                     && self.is_adding()
                     && !placement.groups.contains(&group)
                 {
@@ -239,9 +300,7 @@ impl AdminTask {
         if self.has_timed_out(now) {
             return Err(no_leader(GroupId::DIRECTORY, self.timeout));
         }
-        if self.request.is_none() {
-            self.request = Some(client.administer(DirectoryCommand::Query));
-        }
+        self.send_unless_in_flight(DirectoryCommand::Query, client);
         Ok(None)
     }
 
@@ -252,7 +311,7 @@ impl AdminTask {
         listed: &BTreeSet<GroupId>,
         mismatches: &Mismatches,
     ) -> Result<Option<Change>, String> {
-        if self.changed.is_some() {
+        if self.phase != Phase::Preparing {
             return Ok(None);
         }
         match self.admin {
@@ -300,9 +359,8 @@ impl AdminTask {
             }
             Some(_) => Ok(()),
             None => {
-                self.changed = Some(change.group);
-                self.response = None;
-                self.request = Some(client.administer(change.command));
+                self.phase = Phase::Sent(change.group);
+                self.request = Request::InFlight(client.administer(change.command));
                 Ok(())
             }
         }
@@ -338,7 +396,7 @@ impl AdminTask {
         }
 
         let moves = placement.pending_moves().map(|(_source, pending)| pending).collect();
-        Report { changed: self.changed, balanced, groups: group_reports, moves, waiting }
+        Report { changed: self.changed_group(), balanced, groups: group_reports, moves, waiting }
     }
 
     /// Describes a group without a leader that the moves are waiting for, if there is one.

@@ -31,9 +31,8 @@ impl Gateway {
 
     /// Stores the directory's response for the command that has sent the request `task`.
     pub(super) fn on_admin_response(&mut self, task: TaskId, response: Response) {
-        if let Some(admin) = self.admins.values_mut().find(|admin| admin.request == Some(task)) {
-            admin.request = None;
-            admin.response = Some(response);
+        if let Some(admin) = self.admins.values_mut().find(|admin| admin.request_in_flight() == Some(task)) {
+            admin.on_response(response);
         }
     }
 
@@ -96,7 +95,7 @@ impl Gateway {
     /// Ends the command of a connection, if it has one, and wakes the connection.
     pub(super) fn end_admin(&mut self, id: ConnectionId) {
         if let Some(admin) = self.admins.remove(&id)
-            && let Some(task) = admin.request
+            && let Some(task) = admin.request_in_flight()
         {
             self.client.abandon(task);
         }

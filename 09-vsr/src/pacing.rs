@@ -34,8 +34,11 @@ const MIN_BYTES_PER_MS: u64 = 125;
 pub(crate) const MIN_BATCH_BYTES: usize = 4 << 10;
 /// A full batch should take a second divided by this number, which is well below the view change timeout.
 const BATCHES_PER_SECOND: usize = 8;
+/// The value of [`Part::of`] in an announcement. That field identifies the message that a chunk belongs to, and an
+/// announcement belongs to none.
+const NO_MESSAGE: u64 = 0;
 
-/// One of the two sequences of paced messages to another replica.
+/// One of the two sequences of paced messages to another replica. A message is **paced** if rule 1 applies to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Stream {
     to: NodeId,
@@ -68,8 +71,9 @@ enum Transit {
 /// The paced messages that a replica has sent, and its throughput.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Pacing {
-    /// The number of the latest `Ping`. It is sent in place of a client-id, which the `Pong` echoes.
+    /// The number of the latest [`numbered_ping`].
     last_ping: u64,
+    /// The latest paced message of each stream.
     transfers: BTreeMap<Stream, Transfer>,
     /// The bytes of requests that were prepared in the last second.
     throughput: Window,
@@ -101,6 +105,20 @@ impl Pacing {
 
 fn encoded_size(value: &impl Serialize) -> usize {
     postcard::experimental::serialized_size(value).expect("a message can always be serialized")
+}
+
+/// Returns the `Ping` with this `number`, which the receiver's `Pong` repeats.
+///
+/// Servers use the same message as clients do. Its only field is a client-id, so that field holds the number, although
+/// no client is involved.
+fn numbered_ping<S: StateMachine>(number: u64) -> Message<S> {
+    Message::Ping { client: ClientId(number) }
+}
+
+/// Returns the announcement of a message of `length` bytes, which is an empty chunk at the end of that message.
+fn announcement<S: StateMachine>(length: u64) -> Message<S> {
+    let part = Part { of: NO_MESSAGE, length, offset: length, bytes: Vec::new() };
+    Message::Part { is_state: false, part }
 }
 
 /// Returns whether `part` only announces a large message.
@@ -136,9 +154,10 @@ impl<S: StateMachine> Replica<S> {
         let is_retransmission = previous.is_some_and(|previous| previous.view == view && previous.op >= op);
         if is_retransmission && let Some(previous) = previous {
             match previous.transit {
+                // Find out whether the earlier copy is still in transit, instead of sending another.
                 Transit::Unknown => return self.send_ping(stream, ctx),
                 // Repeat only the `Ping`, in case it was lost.
-                Transit::Pinged(ping) => return ctx.send(to, Message::Ping { client: ClientId(ping) }),
+                Transit::Pinged(ping) => return ctx.send(to, numbered_ping(ping)),
                 Transit::Ended => {}
             }
         }
@@ -166,7 +185,7 @@ impl<S: StateMachine> Replica<S> {
         let Some(pacing) = &mut self.pacing else { return };
         pacing.last_ping += 1;
         pacing.transfers.entry(stream).or_default().transit = Transit::Pinged(pacing.last_ping);
-        ctx.send(stream.to, Message::Ping { client: ClientId(pacing.last_ping) });
+        ctx.send(stream.to, numbered_ping(pacing.last_ping));
     }
 
     /// Announces the reply to `request`, if the primary is about to answer it from the client table.
@@ -185,9 +204,7 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         let length = bytes as u64;
-        // An announcement is a chunk without bytes.
-        let part = Part { of: 0, length, offset: length, bytes: Vec::new() };
-        ctx.broadcast(self.configuration.replicas(), Message::Part { is_state: false, part });
+        ctx.broadcast(self.configuration.replicas(), announcement(length));
         // During a view change, the sender waits for the effect of its own message.
         self.receive_announcement(self.me, length, ctx);
     }
@@ -201,10 +218,9 @@ impl<S: StateMachine> Replica<S> {
         };
         if is_waiting_for_sender {
             let bytes = bytes.min(self.settings.longest_message as u64);
-            ctx.set_timer(
-                Timer::ViewChange,
-                self.patience() + Duration::from_millis(bytes / MIN_BYTES_PER_MS),
-            );
+            let usual_timeout = self.patience();
+            let transfer_time = Duration::from_millis(bytes / MIN_BYTES_PER_MS);
+            ctx.set_timer(Timer::ViewChange, usual_timeout + transfer_time);
         }
     }
 }

@@ -1,4 +1,17 @@
 //! The sending side of a channel: buffering, load balancing, retransmission and failure detection.
+//!
+//! A message waits in its sender's `queue` until a receiver has space. It is then sent as an **attempt**, which a
+//! [`Flight`] records. The receiver's answer either **settles** the message, which reports its outcome to the user, or
+//! returns it to the queue.
+//!
+//! Two counters are called `flying`:
+//!
+//! | counter | counts | decreases at |
+//! |---|---|---|
+//! | `Sender::flying` | one sender's messages at any receiver, which use up the sender's capacity | the final answer |
+//! | [`Space::flying`] | this node's attempts at one receiver, which use up that receiver's credit | the first answer |
+//!
+//! For example, the answer `Pending` decreases only the second, because the sender still has to keep the message.
 
 use crate::body::Body;
 use crate::link::{Flight, Outgoing};
@@ -30,7 +43,8 @@ pub struct Sender {
     pub sending: Sending,
     /// The messages that are waiting for a receiver, by message number, each with the user's tag.
     queue: BTreeMap<u64, (u64, Parcel)>,
-    /// The number of messages that have been sent to a receiver and have no final answer yet.
+    /// The number of messages that have been sent to a receiver and have no final answer yet. Unlike
+    /// [`Space::flying`], it includes those that a receiver has buffered.
     flying: u32,
     /// The total size of the queued and in-flight bodies, in bytes.
     bytes: usize,
@@ -45,7 +59,8 @@ pub struct Sender {
 pub struct Space {
     /// The free space that the receiver last reported, in messages.
     pub room: u32,
-    /// The number of this node's attempts that the receiver has not answered yet.
+    /// The number of this node's attempts that the receiver has not answered at all. `room` does not account for
+    /// them yet.
     pub flying: u32,
 }
 
@@ -79,7 +94,8 @@ impl Sender {
         messages < self.sending.capacity && (messages == 0 || self.bytes + bytes <= max_bytes)
     }
 
-    /// Returns how many messages of the next one's size may be on their way to a receiver, or `None` if none is queued.
+    /// Returns the limit for [`Space::flying`]: how many messages of the next one's size may be on their way to a
+    /// receiver. Returns `None` if no message is queued.
     fn max_flying(&self) -> Option<usize> {
         let (_, parcel) = self.queue.values().next()?;
         Some(MAX_BYTES_IN_FLIGHT.div_ceil(parcel.body.bytes().len().max(1)))
@@ -127,9 +143,9 @@ impl Peer {
     /// The user immediately gets [`Event::Settled`] with `Outcome::Closed` if the sender does not exist or is
     /// closing, and with `Outcome::Full` if it [has no room](Sender::has_room).
     ///
-    /// Otherwise the message gets the next number from `self.sent`, starting at 1, and no claim. It is added
-    /// to the sender's `queue` and `bytes`, and [`pump`](Self::pump) sends it as soon as a receiver has
-    /// space.
+    /// Otherwise the message gets the next number from `self.sent`, starting at 1, and no
+    /// [`claim`](Parcel::claim), which is set only when it is transmitted. It is added to the sender's `queue` and
+    /// `bytes`, and [`pump`](Self::pump) sends it as soon as a receiver has space.
     pub(crate) fn send(&mut self, number: u32, tag: u64, body: Body, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: handle the user's send
         let sender = match self.senders.get_mut(&number) {
@@ -201,6 +217,8 @@ impl Peer {
     /// Records a new attempt on its link, and transmits it for the first time.
     fn launch(&mut self, mut flight: Flight, guarantee: Guarantee, life: u64, ctx: &mut Ctx<'_>) {
         if guarantee == Guarantee::ExactlyOnce {
+            // Before a receiver delivers this message, it must **claim** it, which means to obtain the exclusive right
+            // to it from the registry. The field `claim` asks for that, and says which older claims are obsolete.
             self.claimable.insert(flight.parcel.number);
             flight.parcel.claim = Some(self.lowest_claimable());
         }
@@ -240,6 +258,9 @@ impl Peer {
     /// | `Elsewhere` | It is settled as `Outcome::Unknown`. |
     /// | `Full`, `Closed` | It is [requeued](Self::requeue). |
     /// | `Forgotten` | Its attempt is [abandoned](Self::abandon). |
+    ///
+    /// `Asked` occurs only with an older version of the protocol. It means that the receiver has buffered an
+    /// exactly-once message, and has asked the registry whether it may deliver it.
     ///
     /// Finally, the message's sender is [pumped](Self::pump), because it may have new credit.
     pub(crate) fn answered(
@@ -324,6 +345,7 @@ impl Peer {
         self.remove_if_drained(number);
     }
 
+    /// Removes the sender `number` if it is closing and all its messages have an outcome.
     fn remove_if_drained(&mut self, number: u32) {
         if self.senders.get(&number).is_some_and(|sender| sender.closing && sender.unsettled() == 0) {
             self.senders.remove(&number);
@@ -372,6 +394,8 @@ impl Peer {
                 }
             }
             // solution: end
+            // A reminder asks for the final answers to buffered messages. `pace.most` returns how many attempts fit
+            // into one reminder.
             for (to, attempts) in link.remind(now, pace.resend, pace.most(ATTEMPT_BYTES)) {
                 ctx.send(*node, Message::Reminder { to, life, attempts });
             }
@@ -419,7 +443,7 @@ impl Peer {
     /// The node is added to `silent`, so that it gets no new attempts until it sends a message. [All
     /// attempts](Outgoing::end_all) on its link are [abandoned](Self::abandon), and their receivers' entries
     /// in `spaces` are removed. If the registry lists receivers on the node, a [`Command::Evict`] for their
-    /// highest incarnation is submitted with [`bring`](Self::bring).
+    /// highest incarnation is submitted with [`bring`](Self::bring), which queues a request to the registry.
     fn suspect(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: treat an unresponsive node as failed
         self.silent.insert(node);

@@ -5,6 +5,7 @@ use crate::front::election_client::sequence_number;
 use crate::front::leadership::{Leadership, LeadershipError};
 use crate::front::remote::Remote;
 use crate::recipes::lock::Lock;
+use crate::request::Stat;
 use clap::Args;
 use simnet::lab::block_on;
 use simnet::text::{plural, print_line, warn};
@@ -14,7 +15,7 @@ const ROOT: &str = "/election";
 
 /// Run one contender of a leader election. Start one per terminal, and kill the leader.
 #[derive(Args, Clone, Debug)]
-// A server with the default tick grants no shorter session.
+// A short session lets the next contender take over soon. A server with the default tick grants none below 4 s.
 #[command(mut_arg("timeout", |flag| flag.default_value("4s")))]
 pub struct Elect {
     #[command(flatten)]
@@ -52,14 +53,26 @@ impl Elect {
     }
 }
 
-/// Counts the children behind which a new contender would wait.
+/// Counts the children behind which a new contender would wait, which are those with a lower sequence number.
+///
+/// Any client can create a child whose name merely ends in a high number, such as `x-9999999999`. A new contender gets
+/// a lower number than that, so it does not wait for such a child.
 fn count_contenders(remote: &mut Remote) -> usize {
     // The first contender finds no root.
     let children = remote.children(ROOT).unwrap_or_default();
     let Ok(Some(root)) = remote.exists(ROOT) else { return 0 };
-    // The next sequence number counts the creations of children, and `cversion` also counts their deletions.
-    let next_number = i64::midpoint(root.cversion.into(), root.num_children.into());
-    children.iter().filter_map(|name| sequence_number(name)).filter(|number| *number < next_number).count()
+
+    let own_number = next_sequence_number(&root);
+    let numbers = children.iter().filter_map(|name| sequence_number(name));
+    numbers.filter(|number| *number < own_number).count()
+}
+
+/// Returns the sequence number of the next child of `parent`, which is the number of children ever created under it.
+///
+/// A `Stat` lacks that number. However, `cversion` is creations + deletions, and `num_children` is creations −
+/// deletions, so it is their mean. After 5 creations and 2 deletions, for example, it is (7 + 3) / 2.
+fn next_sequence_number(parent: &Stat) -> i64 {
+    i64::midpoint(parent.cversion.into(), parent.num_children.into())
 }
 
 /// Prints each change of leadership, until the contender is out of the election.

@@ -291,10 +291,7 @@ impl Setup for Roles {
     /// Removes clock faults and process pauses from a generated fault plan, because the invariants compare
     /// the receivers' timeouts with the simulation's true time.
     fn tame(&self, storm: &mut Storm) {
-        storm
-            .plan
-            .faults
-            .retain(|scheduled| !matches!(scheduled.fault, Fault::Clock { .. } | Fault::Pause { .. }));
+        storm.plan.faults.retain(|scheduled| !distorts_timeouts(&scheduled.fault));
     }
 
     /// Runs the phase with random faults for `length`. For 2% of the seeds, it also drops all retransmissions
@@ -539,4 +536,15 @@ fn has_last_message(
     let has_joined_after = |next: &Sqn| last.is_none_or(|last| next.ahead_of(last) > 0);
     reception.highest_number.is_some_and(|number| number + 1 == messages)
         || reception.joined_at.iter().any(has_joined_after)
+}
+
+/// Returns whether `fault` makes a node's timers fire earlier or later than they should in true time.
+fn distorts_timeouts(fault: &Fault) -> bool {
+    use Fault::*;
+    match fault {
+        Clock { .. } | Pause { .. } => true,
+        Partition { .. } | OneWay { .. } | Isolate { .. } => false,
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => false,
+        Crash { .. } | CrashAmid { .. } | DiskFull { .. } | Replay { .. } => false,
+    }
 }

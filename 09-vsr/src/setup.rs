@@ -538,14 +538,8 @@ impl Setup for Roles {
     fn tame(&self, storm: &mut Storm) {
         let mut failed = Vec::new();
         storm.plan.faults.retain(|scheduled| {
-            let (node, loses_log) = match &scheduled.fault {
-                Fault::Crash { node, disk } | Fault::CrashAmid { node, disk, .. } => {
-                    (node, !self.log_on_disk || !keeps_synced_writes(*disk))
-                }
-                Fault::DiskFull { node } => (node, !self.log_on_disk),
-                _ => return true,
-            };
-            if !loses_log || failed.contains(node) {
+            let Some(node) = replica_losing_log(&scheduled.fault, self.log_on_disk) else { return true };
+            if failed.contains(node) {
                 return true;
             }
             let is_tolerated = failed.len() < self.failures();
@@ -755,4 +749,17 @@ impl Specification for StoreSpecification {
         let (Command::Get { key } | Command::Set { key, .. }) = op;
         Some(key.clone())
     }
+}
+
+/// Returns the replica that loses its log through `fault`, if there is one.
+fn replica_losing_log(fault: &Fault, log_on_disk: bool) -> Option<&Name> {
+    use Fault::*;
+    let (node, keeps_disk) = match fault {
+        Crash { node, disk } | CrashAmid { node, disk, .. } => (node, keeps_synced_writes(*disk)),
+        DiskFull { node } => (node, true),
+        Partition { .. } | OneWay { .. } | Isolate { .. } | Deaf { .. } | Mute { .. } => return None,
+        Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => return None,
+        Pause { .. } | Clock { .. } | Replay { .. } => return None,
+    };
+    if log_on_disk && keeps_disk { None } else { Some(node) }
 }

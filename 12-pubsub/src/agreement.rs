@@ -274,7 +274,17 @@ impl Watch {
                 // These faults need no period, because `check` observes each crash and restart directly.
                 Fault::Crash { .. } | Fault::CrashAmid { .. } | Fault::DiskFull { .. } => {}
                 Fault::Replay { .. } => faults.push(FaultPeriod { start, end: Some(start) }),
-                _ => {
+                Fault::Partition { .. }
+                | Fault::OneWay { .. }
+                | Fault::Isolate { .. }
+                | Fault::Deaf { .. }
+                | Fault::Mute { .. }
+                | Fault::Loss { .. }
+                | Fault::Filter { .. }
+                | Fault::Slow { .. }
+                | Fault::Bandwidth { .. }
+                | Fault::Pause { .. }
+                | Fault::Clock { .. } => {
                     let end = planned.lasts.map(|lasts| Time(start.0.saturating_add(lasts.0)));
                     faults.push(FaultPeriod { start, end });
                 }

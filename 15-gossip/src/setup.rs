@@ -152,13 +152,7 @@ impl Setup for Roles {
     fn tame(&self, storm: &mut Storm) {
         storm.weather.loss = Chance::NEVER;
         storm.weather.duplication = Chance::NEVER;
-        storm.plan.faults.retain_mut(|scheduled| match &mut scheduled.fault {
-            Fault::Partition { sides } => sides.iter_mut().all(remove_clients),
-            Fault::OneWay { from, to } | Fault::Slow { from, to, .. } => {
-                remove_clients(from) && remove_clients(to)
-            }
-            _ => false,
-        });
+        storm.plan.faults.retain_mut(|scheduled| restrict_to_nodes(&mut scheduled.fault));
     }
 
     fn patience(&self) -> Duration {
@@ -225,4 +219,16 @@ impl Setup for Roles {
 fn remove_clients(names: &mut Vec<Name>) -> bool {
     names.retain(|name| name.starts_with('n'));
     !names.is_empty()
+}
+
+/// Removes the clients from `fault`, and returns whether it still cuts or slows links between nodes.
+fn restrict_to_nodes(fault: &mut Fault) -> bool {
+    use Fault::*;
+    match fault {
+        Partition { sides } => sides.iter_mut().all(remove_clients),
+        OneWay { from, to } | Slow { from, to, .. } => remove_clients(from) && remove_clients(to),
+        Isolate { .. } | Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Bandwidth { .. } => false,
+        Crash { .. } | CrashAmid { .. } | Pause { .. } => false,
+        DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+    }
 }

@@ -99,7 +99,18 @@ fn restrict_to_failure_model(storm: &mut Storm, faulty: usize) {
                 crashed.insert(node);
             }
             Fault::DiskFull { .. } => {}
-            _ => {
+            Fault::Partition { .. }
+            | Fault::OneWay { .. }
+            | Fault::Isolate { .. }
+            | Fault::Deaf { .. }
+            | Fault::Mute { .. }
+            | Fault::Loss { .. }
+            | Fault::Filter { .. }
+            | Fault::Slow { .. }
+            | Fault::Bandwidth { .. }
+            | Fault::Pause { .. }
+            | Fault::Clock { .. }
+            | Fault::Replay { .. } => {
                 // Messages that this fault blocks must arrive later, instead of being lost.
                 let late = if scheduled.late == Late::Never { Late::Shuffled } else { scheduled.late };
                 kept.push(Scheduled { late, ..scheduled });

@@ -271,6 +271,28 @@ impl Fault {
         }
     }
 
+    /// Returns whether the fault blocks all messages on its links.
+    pub(crate) fn is_cut(&self) -> bool {
+        use Fault::*;
+        match self {
+            Partition { .. } | OneWay { .. } | Isolate { .. } => true,
+            Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => false,
+            Crash { .. } | CrashAmid { .. } | Pause { .. } => false,
+            DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+        }
+    }
+
+    /// Returns whether the fault is a crash, either between two handlers or within one.
+    pub(crate) fn is_crash(&self) -> bool {
+        use Fault::*;
+        match self {
+            Crash { .. } | CrashAmid { .. } => true,
+            Partition { .. } | OneWay { .. } | Isolate { .. } => false,
+            Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => false,
+            Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+        }
+    }
+
     /// Returns the nodes that the fault names explicitly.
     pub fn nodes(&self) -> Vec<&Name> {
         match self {

@@ -127,11 +127,22 @@ impl fmt::Display for FaultSet {
     }
 }
 
+/// Returns what `fault` does to a node's storage, if it is a crash.
+fn disk_outcome_of(fault: &mut Fault) -> Option<&mut DiskOutcome> {
+    use Fault::*;
+    match fault {
+        Crash { disk, .. } | CrashAmid { disk, .. } => Some(disk),
+        Partition { .. } | OneWay { .. } | Isolate { .. } => None,
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => None,
+        Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => None,
+    }
+}
+
 /// Makes torn writes likely in a generated storm. A write can tear only if the power fails before its sync
 /// has completed, so syncs take time, and 2 of 3 crashes that would lose all unsynced writes tear them instead.
 pub(super) fn favor_torn_writes(storm: &mut Storm) {
     for scheduled in &mut storm.plan.faults {
-        if let Fault::Crash { disk, .. } | Fault::CrashAmid { disk, .. } = &mut scheduled.fault {
+        if let Some(disk) = disk_outcome_of(&mut scheduled.fault) {
             // The start time is random, so it can serve as the random choice.
             if *disk == DiskOutcome::LoseUnsynced && scheduled.at.0 % 3 != 0 {
                 *disk = DiskOutcome::TearLastWrite;

@@ -182,10 +182,7 @@ impl<P: Process> Sim<P> {
 
         if let Some(rule) = LinkFault::of(&fault, index, late, self.nodes.all.len(), &|name| self.find(name))
         {
-            let kind = match fault {
-                Fault::Partition { .. } | Fault::OneWay { .. } | Fault::Isolate { .. } => Kind::Partition,
-                _ => Kind::Fault,
-            };
+            let kind = if fault.is_cut() { Kind::Partition } else { Kind::Fault };
             self.record_fault(kind, &fault);
             self.faults.rules.push(rule);
         } else if let Fault::Replay { messages } = fault {
@@ -222,7 +219,16 @@ impl<P: Process> Sim<P> {
                 self.record_fault(Kind::Fault, fault);
                 self.nodes[node].clock.set(self.now, fault, index);
             }
-            _ => unreachable!("every other fault is a network fault"),
+            Fault::Partition { .. }
+            | Fault::OneWay { .. }
+            | Fault::Isolate { .. }
+            | Fault::Deaf { .. }
+            | Fault::Mute { .. }
+            | Fault::Loss { .. }
+            | Fault::Filter { .. }
+            | Fault::Slow { .. }
+            | Fault::Bandwidth { .. }
+            | Fault::Replay { .. } => unreachable!("every other fault is a network fault"),
         }
     }
 

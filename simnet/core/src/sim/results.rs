@@ -12,7 +12,7 @@ use crate::explain::world_kind::WorldKind;
 use crate::judge::monitor::{Coverage, Violation};
 use crate::judge::report::RunReport;
 use crate::judge::tally::Tally;
-use crate::network::fault::{Fault, Scheduled};
+use crate::network::fault::Scheduled;
 use crate::node::Name;
 use crate::node::hash::TraceHash;
 use crate::node::operations::Operation;
@@ -116,8 +116,7 @@ pub(super) const UNDELIVERED: &str = "never delivered";
 impl<'a> Results<'a> {
     pub fn size(&self) -> Size {
         let fired = self.faults.iter().filter(|fault| fault.fired > 0).map(|fault| &fault.scheduled.fault);
-        let faults =
-            fired.filter(|fault| !matches!(fault, Fault::Crash { .. } | Fault::CrashAmid { .. })).count();
+        let faults = fired.filter(|fault| !fault.is_crash()).count();
         Size {
             faults,
             crashes: self.crashes,

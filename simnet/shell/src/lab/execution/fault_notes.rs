@@ -1,6 +1,7 @@
 //! The notes on what the faults of a simulated run mean. A study merges equal notes, so they name a fault by its index,
 //! and not by the values that a sweep may change.
 
+use crate::local::run::injection_method::is_cut;
 use crate::local::run::targets::Planned;
 use simnet_core::fault::{Fault, Late, Scheduled};
 use simnet_core::monitor::Judgement;
@@ -39,8 +40,7 @@ pub(crate) fn unlike_tcp(faults: &[Planned], end_us: u64) -> Vec<String> {
     let mut notes = Vec::new();
     for planned in faults.iter().filter(|planned| planned.scheduled.at.0 <= end_us) {
         let Scheduled { fault, late, lasts, .. } = &planned.scheduled;
-        let is_cut = matches!(fault, Fault::Partition { .. } | Fault::Isolate { .. } | Fault::OneWay { .. });
-        if is_cut && lasts.is_some() && *late != Late::InOrder {
+        if is_cut(fault) && lasts.is_some() && *late != Late::InOrder {
             let effect = if *late == Late::Never { "loses" } else { "reorders" };
             notes.push(format!(
                 "{} {effect} messages in the simulation, whereas real TCP resends them in order, unless it times out; \

@@ -3,7 +3,7 @@
 
 use crate::lab::operations::time_series::FaultSpan;
 use crate::local::run::notes::Notes;
-use crate::local::run::targets::{LEADER, Planned, expand};
+use crate::local::run::targets::{LEADER, Planned, aimable_target, expand};
 use simnet_core::Process;
 use simnet_core::cluster::Roster;
 use simnet_core::delay::Micros;
@@ -92,8 +92,7 @@ pub(crate) fn simulated_spans(results: &Results<'_>, graph: Option<&Graph>) -> V
     let end_us = results.now.as_micros();
     let mut spans = Vec::new();
     for state in results.faults {
-        // A node that is down does not crash or pause, and a paused one does not pause again.
-        if state.fired > 0 || !matches!(state.scheduled.fault, Fault::Crash { .. } | Fault::Pause { .. }) {
+        if state.fired > 0 || !needs_running_node(&state.scheduled.fault) {
             spans.push(span_of(&state.scheduled));
         }
     }
@@ -109,6 +108,18 @@ pub(crate) fn simulated_spans(results: &Results<'_>, graph: Option<&Graph>) -> V
     spans
 }
 
+/// Returns whether `fault` begins only if it fires. A node that is down does not crash or pause, and a paused one does
+/// not pause again.
+fn needs_running_node(fault: &Fault) -> bool {
+    use Fault::*;
+    match fault {
+        Crash { .. } | Pause { .. } => true,
+        Partition { .. } | OneWay { .. } | Isolate { .. } => false,
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => false,
+        CrashAmid { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+    }
+}
+
 /// If the last of `spans` is a crash, ends the pause of its node.
 fn end_pause_at_crash(spans: &mut [FaultSpan]) {
     let [earlier @ .., FaultSpan { is_crash: true, node: Some(node), from_us, .. }] = spans else { return };
@@ -119,11 +130,10 @@ fn end_pause_at_crash(spans: &mut [FaultSpan]) {
 }
 
 fn span_of(Scheduled { at, lasts, fault, .. }: &Scheduled) -> FaultSpan {
-    let (what, node) = match fault {
-        Fault::Crash { node, .. } | Fault::Pause { node } | Fault::Isolate { node } => {
-            (format!("{} {node}", fault.kind()), Some(node.clone()))
-        }
-        _ => (fault.to_string(), None),
+    let node = aimable_target(fault).cloned();
+    let what = match &node {
+        Some(node) => format!("{} {node}", fault.kind()),
+        None => fault.to_string(),
     };
     let is_crash = matches!(fault, Fault::Crash { .. });
     FaultSpan {

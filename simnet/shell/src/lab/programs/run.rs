@@ -26,6 +26,7 @@ use simnet_core::WorldKind;
 use simnet_core::campaign::parse_seed;
 use simnet_core::cluster::Roster;
 use simnet_core::delay::{Delay, Micros};
+use simnet_core::fault::Fault;
 use simnet_core::report::{INTERRUPTED, INVARIANT_VIOLATED, UNDECIDED, real_us_since, wall_clock};
 use simnet_core::text::warn;
 use simnet_core::topology::{Link, Placed};
@@ -126,7 +127,7 @@ impl<P: Programs> Run<P> {
         let seed = arguments.seed.or(file.seed).unwrap_or(DEFAULT_SEED);
 
         faults::check_targets(&file.faults, &roster, false).map_err(invalid)?;
-        if file.faults.faults.iter().any(|scheduled| scheduled.fault.kind().starts_with("crash")) {
+        if file.faults.faults.iter().any(|scheduled| is_crash(&scheduled.fault)) {
             let why = "this lab's nodes cannot rejoin a run after a crash; next: use `pause`, or `isolate` with --on mininet or --on docker";
             return Err(invalid(why.to_string()));
         }
@@ -261,4 +262,15 @@ fn path_from_server(placed: &Placed, client: NodeId) -> Vec<Link> {
     let graph = placed.graph();
     let path = graph.path(placed.host_of(NodeId(0)), placed.host_of(client));
     path.into_iter().map(|(link, _)| graph.links[link].clone()).collect()
+}
+
+/// Returns whether `fault` is a crash, either between two handlers or within one.
+fn is_crash(fault: &Fault) -> bool {
+    use Fault::*;
+    match fault {
+        Crash { .. } | CrashAmid { .. } => true,
+        Partition { .. } | OneWay { .. } | Isolate { .. } => false,
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => false,
+        Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+    }
 }

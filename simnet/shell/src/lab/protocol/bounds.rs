@@ -94,8 +94,16 @@ pub fn reliable_fifo() -> NetworkConditions {
 /// snapshots assume.
 pub fn keep_links_reliable(storm: &mut Storm) {
     storm.weather = NetworkConditions { delay: storm.weather.delay, ..reliable_fifo() };
-    storm
-        .plan
-        .faults
-        .retain(|scheduled| matches!(scheduled.fault, Fault::Pause { .. } | Fault::Clock { .. }));
+    storm.plan.faults.retain(|scheduled| only_affects_node_timing(&scheduled.fault));
+}
+
+/// Returns whether `fault` changes only when a node runs or what its clock shows.
+fn only_affects_node_timing(fault: &Fault) -> bool {
+    use Fault::*;
+    match fault {
+        Pause { .. } | Clock { .. } => true,
+        Partition { .. } | OneWay { .. } | Isolate { .. } => false,
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => false,
+        Crash { .. } | CrashAmid { .. } | DiskFull { .. } | Replay { .. } => false,
+    }
 }

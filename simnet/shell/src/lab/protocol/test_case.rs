@@ -219,7 +219,13 @@ impl<S: Setup> fmt::Display for TestCase<S> {
 
 /// Returns whether a fault can delay messages, but not lose them.
 fn only_delays(scheduled: &Scheduled) -> bool {
-    matches!(scheduled.fault, Fault::Slow { .. } | Fault::Pause { .. } | Fault::Clock { .. })
+    use Fault::*;
+    match scheduled.fault {
+        Slow { .. } | Pause { .. } | Clock { .. } => true,
+        Partition { .. } | OneWay { .. } | Isolate { .. } => false,
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Bandwidth { .. } => false,
+        Crash { .. } | CrashAmid { .. } | DiskFull { .. } | Replay { .. } => false,
+    }
 }
 
 /// Returns the maximum message delay under the network conditions and faults of `storm`, or `None` if

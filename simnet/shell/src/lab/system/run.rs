@@ -227,12 +227,7 @@ impl Run<'_> {
     fn last_fault_us(&self, world: &dyn World) -> u64 {
         let mut last_us = world.changes().iter().map(|change| micros(change.at)).max().unwrap_or(0);
         for Scheduled { at, lasts, fault, .. } in &self.file.faults.faults {
-            let is_supported = match fault {
-                Fault::Crash { .. } => true,
-                Fault::Loss { .. } => world.can_lose_packets(),
-                _ => world.can(fault),
-            };
-            if is_supported {
+            if is_supported(fault, world) {
                 last_us = last_us.max(at.0.saturating_add(lasts.map_or(0, |lasts| lasts.0)));
             }
         }
@@ -277,5 +272,17 @@ impl Run<'_> {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg(SUBCOMMAND).arg(file).arg("node").arg(serde_json::to_string(&spec)?);
         Ok(command)
+    }
+}
+
+/// Returns whether `world` can inject `fault` without the help of the nodes.
+fn is_supported(fault: &Fault, world: &dyn World) -> bool {
+    use Fault::*;
+    match fault {
+        Crash { .. } => true,
+        Loss { .. } => world.can_lose_packets(),
+        Partition { .. } | OneWay { .. } | Isolate { .. } => world.can(fault),
+        Deaf { .. } | Mute { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => world.can(fault),
+        CrashAmid { .. } | Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => world.can(fault),
     }
 }

@@ -77,22 +77,26 @@ fn begin_and_end(fault: &Fault, nodes: &[Name]) -> Option<(ActionKind, ActionKin
             let node = find(nodes, node)?;
             Some((ActionKind::Pause(node), ActionKind::Resume(node)))
         }
-        _ => Some((ActionKind::Impair(links_of(fault, nodes)?), ActionKind::Heal)),
+        Fault::Partition { .. }
+        | Fault::OneWay { .. }
+        | Fault::Isolate { .. }
+        | Fault::Loss { .. }
+        | Fault::Filter { .. }
+        | Fault::Slow { .. } => Some((ActionKind::Impair(links_of(fault, nodes)?), ActionKind::Heal)),
+        Fault::Deaf { .. }
+        | Fault::Mute { .. }
+        | Fault::Bandwidth { .. }
+        | Fault::CrashAmid { .. }
+        | Fault::DiskFull { .. }
+        | Fault::Clock { .. }
+        | Fault::Replay { .. } => None,
     }
 }
 
 /// Returns the rule of each node that has to apply the fault with index `fault`.
 pub(super) fn rules_of(fault: usize, planned: &Planned, nodes: &[Name]) -> BTreeMap<NodeId, Rule> {
     let scheduled = &planned.scheduled;
-    let effect = match &scheduled.fault {
-        Fault::Pause { .. } => Effect::Pause,
-        Fault::Loss { chance, .. } => Effect::Drop { message: None, chance: *chance },
-        Fault::Filter { message, chance, .. } => {
-            Effect::Drop { message: Some(message.clone()), chance: *chance }
-        }
-        Fault::Slow { by, .. } => Effect::Slow { by_us: by.0 },
-        _ => Effect::Cut,
-    };
+    let Some(effect) = effect_of(&scheduled.fault) else { return BTreeMap::new() };
     let rule = Rule {
         fault,
         kind: scheduled.fault.kind().into(),
@@ -114,6 +118,22 @@ pub(super) fn rules_of(fault: usize, planned: &Planned, nodes: &[Name]) -> BTree
         _ => {}
     }
     rules
+}
+
+/// Returns what a node does to apply `fault`, or `None` if no node can apply it.
+fn effect_of(fault: &Fault) -> Option<Effect> {
+    use Fault::*;
+    match fault {
+        Pause { .. } => Some(Effect::Pause),
+        Partition { .. } | OneWay { .. } | Isolate { .. } => Some(Effect::Cut),
+        Loss { chance, .. } => Some(Effect::Drop { message: None, chance: *chance }),
+        Filter { message, chance, .. } => {
+            Some(Effect::Drop { message: Some(message.clone()), chance: *chance })
+        }
+        Slow { by, .. } => Some(Effect::Slow { by_us: by.0 }),
+        Deaf { .. } | Mute { .. } | Bandwidth { .. } => None,
+        Crash { .. } | CrashAmid { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => None,
+    }
 }
 
 /// Sorts actions by time, keeping simultaneous ones in their original order.
@@ -142,7 +162,15 @@ pub(super) fn links_of(fault: &Fault, nodes: &[Name]) -> Option<Cuts> {
             (senders.is_empty() || senders.contains(from)) && (receivers.is_empty() || receivers.contains(to))
         })),
         Fault::Isolate { node } => Some(links_where(nodes, |from, to| from == node || to == node)),
-        _ => None,
+        Fault::Deaf { .. }
+        | Fault::Mute { .. }
+        | Fault::Bandwidth { .. }
+        | Fault::Crash { .. }
+        | Fault::CrashAmid { .. }
+        | Fault::Pause { .. }
+        | Fault::DiskFull { .. }
+        | Fault::Clock { .. }
+        | Fault::Replay { .. } => None,
     }
 }
 

@@ -219,10 +219,13 @@ impl World for Docker {
     }
 
     fn can(&self, fault: &Fault) -> bool {
+        use Fault::*;
         match fault {
-            Fault::Pause { .. } | Fault::Isolate { .. } => true,
-            Fault::Partition { .. } => self.ip.is_some(),
-            _ => false,
+            Pause { .. } | Isolate { .. } => true,
+            Partition { .. } => self.ip.is_some(),
+            OneWay { .. } | Deaf { .. } | Mute { .. } | Loss { .. } => false,
+            Filter { .. } | Slow { .. } | Bandwidth { .. } => false,
+            Crash { .. } | CrashAmid { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => false,
         }
     }
 

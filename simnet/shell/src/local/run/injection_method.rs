@@ -71,10 +71,16 @@ fn means_for(scheduled: &Scheduled, world: &dyn World, transport: Option<Transpo
     let world_can = match fault {
         Fault::Crash { .. } => return Means::World,
         Fault::Pause { .. } => world.can(fault),
+        Fault::Partition { .. } | Fault::OneWay { .. } | Fault::Isolate { .. } => world.can(fault),
         Fault::Loss { .. } => world.can_lose_packets(),
         Fault::Slow { .. } | Fault::Filter { .. } => false,
-        _ if is_cut(fault) => world.can(fault),
-        _ => return Means::Unsupported,
+        Fault::Deaf { .. }
+        | Fault::Mute { .. }
+        | Fault::Bandwidth { .. }
+        | Fault::CrashAmid { .. }
+        | Fault::DiskFull { .. }
+        | Fault::Clock { .. }
+        | Fault::Replay { .. } => return Means::Unsupported,
     };
     let nodes_can = transport.is_some() && world.lets_nodes_apply_faults();
     let has_late_datagrams = transport == Some(TransportKind::Datagram) && scheduled.late != Late::Never;
@@ -98,10 +104,18 @@ fn honors_late(scheduled: &Scheduled, means: Means, transport: Option<TransportK
         // After a cut, a stream retransmits in order.
         return scheduled.late == Late::InOrder;
     }
-    match scheduled.fault {
-        // These faults drop nothing that could be delivered later.
-        Fault::Pause { .. } | Fault::Slow { .. } => false,
-        _ => means == Means::Nodes,
+    means == Means::Nodes && drops_messages(&scheduled.fault)
+}
+
+/// Returns whether `fault` drops messages on links, which could be delivered when it ends.
+fn drops_messages(fault: &Fault) -> bool {
+    use Fault::*;
+    match fault {
+        Partition { .. } | OneWay { .. } | Isolate { .. } => true,
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } => true,
+        Slow { .. } | Bandwidth { .. } => false,
+        Crash { .. } | CrashAmid { .. } | Pause { .. } => false,
+        DiskFull { .. } | Clock { .. } | Replay { .. } => false,
     }
 }
 
@@ -110,8 +124,14 @@ fn is_temporary_cut(scheduled: &Scheduled) -> bool {
 }
 
 /// Returns whether `fault` blocks all messages on its links.
-pub(super) fn is_cut(fault: &Fault) -> bool {
-    matches!(fault, Fault::Partition { .. } | Fault::Isolate { .. } | Fault::OneWay { .. })
+pub(crate) fn is_cut(fault: &Fault) -> bool {
+    use Fault::*;
+    match fault {
+        Partition { .. } | OneWay { .. } | Isolate { .. } => true,
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => false,
+        Crash { .. } | CrashAmid { .. } | Pause { .. } => false,
+        DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+    }
 }
 
 /// Adds the notes for a fault on a `transport` that retransmits.
@@ -126,20 +146,24 @@ fn note_retransmission(planned: &Planned, means: Means, transport: TransportKind
              with `late = \"in_order\"`, the simulator delivers them too"
         ));
     }
-    match (fault, means) {
-        (Fault::Loss { .. } | Fault::Filter { .. }, Means::Nodes) if lasts.is_some() && *late != Late::Never => {
+
+    use Fault::*;
+    match fault {
+        Loss { .. } | Filter { .. } if means == Means::Nodes && lasts.is_some() && *late != Late::Never => {
             notes.add(format!("{subject} delivers messages late and out of order, which real TCP would not"));
         }
-        (Fault::Loss { .. } | Fault::Filter { .. }, Means::Nodes) => notes.add(format!(
+        Loss { .. } | Filter { .. } if means == Means::Nodes => notes.add(format!(
             "{subject} drops whole messages, which real TCP would not, because it retransmits lost packets"
         )),
-        (Fault::Loss { .. }, Means::World) => notes.add(format!(
+        Loss { .. } if means == Means::World => notes.add(format!(
             "{subject} drops packets, which the {transport} transport retransmits, so it loses messages only if a connection breaks"
         )),
-        (Fault::OneWay { .. }, Means::World) => notes.add(format!(
+        OneWay { .. } if means == Means::World => notes.add(format!(
             "{subject} also drops the {transport} transport's acknowledgments, so the opposite direction stalls too"
         )),
-        _ => {}
+        Partition { .. } | OneWay { .. } | Isolate { .. } => {}
+        Deaf { .. } | Mute { .. } | Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => {}
+        Crash { .. } | CrashAmid { .. } | Pause { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => {}
     }
 }
 

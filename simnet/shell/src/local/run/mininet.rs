@@ -7,6 +7,7 @@
 //! run continues as in any other world. The namespaces disappear with their first process, so nothing
 //! survives a killed driver.
 
+use super::injection_method::is_cut;
 use super::world::{Change, Cuts, Host, PacketLoss, Run, World};
 use crate::local::process::child::Signals;
 use serde::Deserialize;
@@ -265,10 +266,7 @@ impl World for Mininet {
     }
 
     fn can(&self, fault: &Fault) -> bool {
-        matches!(
-            fault,
-            Fault::Pause { .. } | Fault::Isolate { .. } | Fault::Partition { .. } | Fault::OneWay { .. }
-        )
+        is_cut(fault) || matches!(fault, Fault::Pause { .. })
     }
 
     fn lets_nodes_apply_faults(&self) -> bool {

@@ -8,7 +8,7 @@ pub(crate) mod driver;
 mod external;
 pub mod host_load;
 mod injection;
-mod injection_method;
+pub(crate) mod injection_method;
 #[cfg(feature = "lab")]
 pub(crate) mod interrupt;
 #[cfg(feature = "lab")]

@@ -88,12 +88,20 @@ fn count_traffic<'a>(trace: &'a Trace, faults: &[Planned], end_us: u64) -> BTree
 /// Returns whether the trace has an event for each message that a fault keeps from arriving. [`note`] need not be given
 /// such a fault, and can then also judge its links.
 pub(super) fn has_recorded_drops(planned: &Planned, world: &dyn World) -> bool {
-    let drops_messages = match planned.scheduled.fault {
-        Fault::Filter { .. } => true,
-        Fault::Loss { .. } => !world.can_lose_packets(),
-        _ => false,
-    };
-    drops_messages && planned.scheduled.late == Late::Never
+    is_dropped_by_nodes(&planned.scheduled.fault, world) && planned.scheduled.late == Late::Never
+}
+
+/// Returns whether `fault` is injected by nodes that drop single messages, each of which they record.
+fn is_dropped_by_nodes(fault: &Fault, world: &dyn World) -> bool {
+    use Fault::*;
+    match fault {
+        Filter { .. } => true,
+        Loss { .. } => !world.can_lose_packets(),
+        Partition { .. } | OneWay { .. } | Isolate { .. } => false,
+        Deaf { .. } | Mute { .. } | Slow { .. } | Bandwidth { .. } => false,
+        Crash { .. } | CrashAmid { .. } | Pause { .. } => false,
+        DiskFull { .. } | Clock { .. } | Replay { .. } => false,
+    }
 }
 
 fn overdue_after_us(faults: &[Planned]) -> u64 {

@@ -19,12 +19,8 @@ pub(crate) struct Planned {
 impl Planned {
     /// Returns whether the fault hits the node that is the leader at its start.
     pub fn targets_leader(&self, nodes: &[Name]) -> bool {
-        match &self.scheduled.fault {
-            Fault::Crash { node, .. } | Fault::Pause { node } | Fault::Isolate { node } => {
-                &**node == LEADER && !nodes.contains(node)
-            }
-            _ => false,
-        }
+        let Some(node) = aimable_target(&self.scheduled.fault) else { return false };
+        &**node == LEADER && !nodes.contains(node)
     }
 
     /// Makes `node` the target, if the fault has a single one.
@@ -97,6 +93,17 @@ fn range(name: &Name, nodes: &[Name]) -> Vec<Name> {
     vec![name.clone()]
 }
 
+/// Returns the key `node` of a fault that can be aimed at the [`LEADER`].
+pub(crate) fn aimable_target(fault: &Fault) -> Option<&Name> {
+    use Fault::*;
+    match fault {
+        Crash { node, .. } | Pause { node } | Isolate { node } => Some(node),
+        Partition { .. } | OneWay { .. } | Deaf { .. } | Mute { .. } => None,
+        Loss { .. } | Filter { .. } | Slow { .. } | Bandwidth { .. } => None,
+        CrashAmid { .. } | DiskFull { .. } | Clock { .. } | Replay { .. } => None,
+    }
+}
+
 /// Returns the key `node` of a fault that has one.
 fn target_of(fault: &mut Fault) -> Option<&mut Name> {
     match fault {
@@ -108,7 +115,13 @@ fn target_of(fault: &mut Fault) -> Option<&mut Name> {
         | Fault::Pause { node }
         | Fault::DiskFull { node }
         | Fault::Clock { node, .. } => Some(node),
-        _ => None,
+        Fault::Partition { .. }
+        | Fault::OneWay { .. }
+        | Fault::Loss { .. }
+        | Fault::Filter { .. }
+        | Fault::Slow { .. }
+        | Fault::Bandwidth { .. }
+        | Fault::Replay { .. } => None,
     }
 }
 
@@ -122,7 +135,14 @@ fn lists_of(fault: &mut Fault) -> Vec<&mut Vec<Name>> {
         | Fault::Slow { from, to, .. }
         | Fault::Bandwidth { from, to, .. } => vec![from, to],
         Fault::Deaf { from, .. } => vec![from],
-        _ => Vec::new(),
+        Fault::Isolate { .. }
+        | Fault::Mute { .. }
+        | Fault::Crash { .. }
+        | Fault::CrashAmid { .. }
+        | Fault::Pause { .. }
+        | Fault::DiskFull { .. }
+        | Fault::Clock { .. }
+        | Fault::Replay { .. } => Vec::new(),
     }
 }
 

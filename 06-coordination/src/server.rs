@@ -349,7 +349,7 @@ impl Server {
     /// (`settings.tick_ms`).
     ///
     /// A session is expired, with `expire_session`, if its `expires_ms` is strictly less than the current
-    /// time. Whether it has a connection makes no difference.
+    /// time. Whether it has a connection, or the disk is full, makes no difference.
     pub fn expire(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: expire sessions
         let now_ms = now_ms(ctx);
@@ -494,7 +494,8 @@ impl Server {
     ///
     /// `log_bytes` grows by [`Transaction::size`]. When it exceeds both `settings.snapshot_after` and
     /// `snapshot_bytes`, a checkpoint of the tree, including this transaction, replaces the log, and both
-    /// counters are updated. No snapshot is taken while `disk_full` is set.
+    /// counters are updated. No snapshot is taken while `disk_full` is set, but every transaction is still
+    /// logged and synced, even one that fails.
     fn commit(&mut self, transaction: Transaction, ctx: &mut Ctx<'_>) -> Applied {
         // solution: begin — Part B: commit a transaction
         self.log_bytes += transaction.size();

@@ -204,6 +204,8 @@ impl Tree {
     /// care of. The parent's `children` and `children_ever` increase by 1, and its `pzxid` becomes the
     /// transaction's zxid.
     ///
+    /// Null data (`None`) and empty data are different values, and each is stored as it is.
+    ///
     /// # Errors
     /// A failed create changes nothing, and returns the first of these errors that applies:
     ///
@@ -274,7 +276,8 @@ impl Tree {
     /// A failed delete changes nothing, and returns the first of these errors that applies:
     ///
     /// 1. `NoNode`: the parent does not exist.
-    /// 2. `NoAuth`: the *parent's* ACL does not grant `acl::DELETE`.
+    /// 2. `NoAuth`: the *parent's* ACL does not grant `acl::DELETE`. Use [`check_permission`], which exempts
+    ///    the server's own deletions of container and TTL znodes.
     /// 3. `NoNode`: the znode does not exist.
     /// 4. `BadVersion`: the version does not match.
     /// 5. `NotEmpty`: the znode has children.
@@ -299,7 +302,8 @@ impl Tree {
     /// Replaces a znode's data if its version is `version`, or if `version` is -1. Returns the updated znode.
     ///
     /// The znode's version advances (see [`next_version`]), and its `mzxid` and `mtime` become the
-    /// transaction's zxid and time. No other field changes.
+    /// transaction's zxid and time. No other field changes. This also holds if the data is the same as before.
+    /// Null data (`None`) and empty data are different values, and each is stored as it is.
     ///
     /// # Errors
     /// A failed update changes nothing, and returns the first of these errors that applies:

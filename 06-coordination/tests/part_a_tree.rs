@@ -6,7 +6,9 @@ use coordination::acl::{self, Acl, Identity};
 use coordination::error::Error;
 use coordination::request::{Change, Kind, Operation, Response, Stat};
 use coordination::tree::Tree;
+use coordination::zk::creation;
 use coordination::znode::{Lifetime, Znode};
+use service::model::Comparison;
 use service::{apply, at, create, delete, expect_same_znodes, granting, plain, set, stat, tree};
 use simnet::StateMachine;
 use simnet::rule::{expect, expect_ok, expect_that};
@@ -103,6 +105,8 @@ fn part_a_new_node_has_the_numbers_of_its_transaction() {
     }
     created(&mut tree, granting("/null", acl::READ));
     expect("a znode that is created with null data has null data", None, znode(&tree, "/null").data);
+    created(&mut tree, creation("/empty", b"", Kind::Persistent, false));
+    expect("empty data stays empty, and is not null", Some(&b""[..]), znode(&tree, "/empty").data.as_deref());
 }
 
 #[test]
@@ -222,6 +226,14 @@ fn part_a_data_changes_only_at_the_expected_version() {
     expected.mzxid = zxid;
     expected.mtime = 9;
     expect("setData changes only data, version, mzxid and mtime", expected, znode(&tree, path));
+
+    // The first update replaces null data with empty data, and the second sets the same data again.
+    for version in [6, 7] {
+        expect_ok("setData accepts empty data", "success", apply(&mut tree, set(path, "", -1)));
+        let node = znode(&tree, path);
+        expect("empty data stays empty, and is not null", Some(&b""[..]), node.data.as_deref());
+        expect("setData advances the version even if the data is the same", version, node.version);
+    }
 
     for (version, next) in [(i32::MAX, i32::MIN), (-2, 0)] {
         let mut tree = with_versions(&service::tree(), version);
@@ -364,4 +376,18 @@ fn part_a_access_control_list_is_asked_first() {
     expect_ok("a znode does not inherit its parent's ACL", "setData succeeds", inherited);
     let own = apply(&mut tree, delete(&format!("/grants-{}", acl::READ), -1));
     expect("a delete ignores the znode's own ACL", Ok(Response::Deleted), own);
+
+    // The server deletes container and TTL znodes in transactions of its own, whose session is 0.
+    let by_server = tree.apply(at(0, 0, Change::One(delete("/ada/x", -1)))).result;
+    expect("the server's own delete needs no permission", Ok(Response::Deleted), by_server);
+}
+
+#[test]
+fn part_a_tree_agrees_with_a_map() {
+    for seed in 0..25 {
+        let mut comparison = Comparison::new(seed);
+        for _ in 0..60 {
+            comparison.apply_any_operation();
+        }
+    }
 }

@@ -12,6 +12,7 @@ use coordination::server::Settings;
 use coordination::setup::Roles;
 use coordination::zk::creation;
 use service::incarnation::Incarnation;
+use service::model::Comparison;
 use service::{
     Service, answer, apply, at, close_session, create, delete, event, expect_same_tree, expect_same_znodes,
     get, granting, plain, set, stat, tree,
@@ -65,6 +66,11 @@ fn part_b_session_takes_its_ephemeral_nodes_with_it() {
         describe(parent.num_children, parent.pzxid),
     );
     expect("closing a session that does not exist does nothing", vec![], close_session(&mut tree, 0).events);
+
+    let idle = tree.apply(at(0, 0, Change::OpenSession { timeout_ms: 1, password: [3; 16] })).zxid;
+    close_session(&mut tree, idle);
+    let open: Vec<u64> = tree.sessions().keys().copied().collect();
+    expect("a session without ephemeral znodes is closed too (the open sessions)", vec![], open);
 }
 
 #[test]
@@ -139,6 +145,8 @@ fn part_b_multi_that_fails_leaves_no_trace() {
         delete("/mine", -1),
         plain("/mine"),
         delete("/a/item-0000000000", -1),
+        Operation::Check { path: "/a".to_string(), version: 2 },
+        Operation::SetAcl { path: "/zookeeper/quota".to_string(), acl: acl::Acl::open(), version: 0 },
     ];
     for succeeded in 0..=operations.len() {
         let failing = [&operations[..succeeded], &[set("/a", "late", 9)]].concat();
@@ -150,6 +158,20 @@ fn part_b_multi_that_fails_leaves_no_trace() {
         expect(format!("{rule} emits no events"), vec![], applied.events);
         expect_same_znodes(&format!("{rule} restores every znode"), before.nodes(), tree.nodes());
         expect(format!("{rule} restores every session"), before.sessions(), tree.sessions());
+    }
+}
+
+#[test]
+fn part_b_random_multis_agree_with_a_map() {
+    for seed in 0..20 {
+        let mut comparison = Comparison::new(seed);
+        for _ in 0..3 {
+            for _ in 0..12 {
+                comparison.apply_any_operation();
+                comparison.apply_any_multi();
+            }
+            comparison.replace_any_session();
+        }
     }
 }
 
@@ -180,6 +202,52 @@ fn part_b_write_is_durable_before_its_answer() {
     service.solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     let rule = "a failed transaction is durable too, because its reply reveals its zxid";
     expect_same_tree(rule, &before, service.server().tree());
+
+    check_every_change_is_durable();
+}
+
+/// Crashes the server directly after each kind of change, including those that emit no event.
+fn check_every_change_is_durable() {
+    let set_acl = Operation::SetAcl { path: "/a".to_string(), acl: acl::Acl::open(), version: -1 };
+    let changes = [
+        Change::One(set("/a", "", -1)),
+        Change::One(delete("/a", -1)),
+        Change::One(set_acl),
+        Change::Multi(vec![]),
+        Change::Multi(vec![plain("/b"), delete("/missing", -1)]),
+        Change::CloseSession,
+    ];
+    for change in changes {
+        let mut service = Service::start();
+        service.session(1);
+        let _ = service.write(1, create("/a", Kind::Ephemeral, false));
+        service.solo.advance(Duration::from_millis(7));
+
+        let _ = service.ask(1, Request::Write(change.clone()));
+
+        expect_durable(&format!("{change:?} survives a crash after its reply"), &mut service);
+    }
+
+    // A server whose disk is full still opens sessions.
+    for full in [false, true] {
+        let mut service = Service::start();
+        let _ = service.solo.receive(service::CLIENT, Message::Disk { full });
+
+        service.session(1);
+
+        expect_durable(&format!("a new session survives a crash (disk_full is {full})"), &mut service);
+    }
+}
+
+/// Crashes the server twice, a little later, and checks that it recovers the same tree each time.
+#[track_caller]
+fn expect_durable(rule: &str, service: &mut Service) {
+    let before = service.server().tree().clone();
+    for _ in 0..2 {
+        service.solo.advance(Duration::from_millis(5));
+        service.solo.crash_and_restart(DiskOutcome::LoseUnsynced);
+        expect_same_tree(rule, &before, service.server().tree());
+    }
 }
 
 #[test]
@@ -251,6 +319,43 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
         );
         expect(rule, snapshots, server.checkpoints);
     }
+
+    check_snapshots_with_restarts_every(1);
+    check_snapshots_with_restarts_every(25);
+}
+
+/// Opens 50 sessions, and restarts the server after every `period` of them. With a period of 1, some restarts
+/// find no snapshot, and others an empty log.
+fn check_snapshots_with_restarts_every(period: u64) {
+    let size = at(0, 0, Change::OpenSession { timeout_ms: 10_000, password: [0; 16] }).size();
+    let settings = Settings { snapshot_after: 3 * size, ..Settings::default() };
+    let mut server = Incarnation::start(&settings, Contents::default(), 0);
+    let mut log_bytes = 0;
+    let mut snapshot_bytes = 0;
+
+    for step in 1..=50 {
+        let is_full = (8..20).contains(&step);
+        server.deliver(Message::Disk { full: is_full });
+        let checkpoints = server.checkpoints;
+        server.open(10_000);
+
+        log_bytes += size;
+        let is_due = log_bytes > settings.snapshot_after.max(snapshot_bytes) && !is_full;
+        let rule = format!(
+            "a snapshot is taken exactly when it is due (the number of snapshots at transaction {step}, with a \
+             restart after every {period}, log_bytes {log_bytes}, snapshot_bytes {snapshot_bytes}, \
+             snapshot_after {} and disk_full {is_full})",
+            settings.snapshot_after
+        );
+        expect(rule, usize::from(is_due), server.checkpoints - checkpoints);
+        if is_due {
+            log_bytes = 0;
+            snapshot_bytes = server.tree().snapshot().len();
+        }
+        if step % period == 0 {
+            server = Incarnation::start(&settings, server.contents.clone(), step);
+        }
+    }
 }
 
 #[test]
@@ -294,6 +399,34 @@ fn part_b_session_expires_without_a_sign_of_life() {
         None,
         service.server().tree().nodes().get("/silent"),
     );
+
+    check_sessions_with_different_timeouts();
+}
+
+/// Lets 5 idle sessions expire while the disk is full, which must not keep their locks alive.
+fn check_sessions_with_different_timeouts() {
+    let timeouts_ms = [6_000, 4_000, 4_000, 5_000, 4_000];
+    let mut service = Service::start();
+    for (connection, timeout_ms) in (1..).zip(timeouts_ms) {
+        service.open(connection, Handshake { timeout_ms, ..Handshake::default() });
+    }
+    let _ = service.solo.receive(service::CLIENT, Message::Disk { full: true });
+
+    for elapsed_ms in (500..=6_500).step_by(500) {
+        let _ = service.solo.fire_next_timer();
+
+        let expected: Vec<u32> =
+            timeouts_ms.iter().filter(|ms| **ms >= elapsed_ms).map(|ms| *ms as u32).collect();
+        let open: Vec<u32> =
+            service.server().tree().sessions().values().map(|session| session.timeout_ms).collect();
+        let rule = format!(
+            "each session expires after its own timeout, even if the disk is full (the timeouts of the open \
+             sessions after {elapsed_ms} ms)"
+        );
+        expect(rule, &expected, &open);
+        let rule = "`expire_session` also closes the connection (the number of connections)";
+        expect(rule, expected.len(), service.server().connections());
+    }
 }
 
 #[test]

@@ -4,11 +4,14 @@ mod service;
 
 use coordination::Message;
 use coordination::message::Handshake;
+use coordination::path;
 use coordination::request::{Event, EventType, Request, SavedWatches, WatchKind, WatchMode};
 use coordination::watches::Watches;
+use coordination::znode::{Nodes, Znode};
 use service::{Service, answer, children, delete, event, events, exists, get, plain, set};
 use simnet::rule::{expect, expect_ok};
 use simnet::solo::Sent;
+use std::collections::BTreeSet;
 
 /// Starts a server with the znodes /a and /a/b. The tests write on connection 1 and watch on connection 2.
 fn service() -> Service {
@@ -115,22 +118,24 @@ fn part_c_event_comes_before_the_answer() {
 
 type Watch = (WatchKind, &'static str);
 
-/// Returns the event that one watch produces for a change to /a/b. This is the table of the handout.
-fn table(watch: Watch, became: EventType) -> Option<Event> {
-    match (watch, became) {
-        ((WatchKind::Data | WatchKind::Persistent, "/a/b"), _)
-        | ((WatchKind::Children, "/a/b"), EventType::Deleted)
-        | ((WatchKind::Recursive, "/a/b" | "/a" | "/"), _) => Some(event(became, "/a/b")),
-        ((WatchKind::Children | WatchKind::Persistent, "/a"), EventType::Created | EventType::Deleted) => {
-            Some(event(EventType::ChildrenChanged, "/a"))
+/// Returns the event that one watch produces for a change to `changed`. This is the table of the handout.
+fn table((kind, watched): Watch, became: EventType, changed: &str) -> Option<Event> {
+    let is_on_znode = watched == changed;
+    let is_on_parent = !is_on_znode && watched == path::parent(changed);
+    match kind {
+        WatchKind::Data | WatchKind::Persistent if is_on_znode => Some(event(became, changed)),
+        WatchKind::Children if is_on_znode && became == EventType::Deleted => Some(event(became, changed)),
+        WatchKind::Recursive if path::is_within(changed, watched) => Some(event(became, changed)),
+        WatchKind::Children | WatchKind::Persistent if is_on_parent && became != EventType::DataChanged => {
+            Some(event(EventType::ChildrenChanged, watched))
         }
         _ => None,
     }
 }
 
-/// Changes /a/b while connection i has the watches `connections[i]`, and compares the events and the
+/// Changes the znode `changed` while connection i has the watches `connections[i]`, and compares the events and the
 /// remaining watches with the table.
-fn expect_table(connections: &[&[Watch]], became: EventType) {
+fn expect_table(connections: &[&[Watch]], became: EventType, changed: &str) {
     let mut watches = Watches::default();
     for (connection, own) in connections.iter().enumerate() {
         for (kind, path) in *own {
@@ -142,24 +147,25 @@ fn expect_table(connections: &[&[Watch]], became: EventType) {
             }
         }
     }
-    let fired = watches.fire(&event(became, "/a/b"));
+    let fired = watches.fire(&event(became, changed));
     for (connection, own) in connections.iter().enumerate() {
-        let mut expected: Vec<Event> = own.iter().filter_map(|watch| table(*watch, became)).collect();
+        let mut expected: Vec<Event> =
+            own.iter().filter_map(|watch| table(*watch, became, changed)).collect();
         // `ChildrenChanged` sorts last.
         expected.sort();
         expected.dedup();
         let got = fired.iter().filter(|(to, _)| *to == connection).map(|(_, event)| event.clone());
         let rule = format!(
-            "after {became:?} of /a/b, a connection with the watches {own:?} gets the events of the table"
+            "after {became:?} of {changed}, a connection with the watches {own:?} gets the events of the table"
         );
         expect(rule, expected, got.collect());
         for &(kind, path) in *own {
             let is_one_shot = matches!(kind, WatchKind::Data | WatchKind::Children);
-            let is_consumed = is_one_shot && table((kind, path), became).is_some();
+            let is_consumed = is_one_shot && table((kind, path), became, changed).is_some();
             let describe = |is_set| {
                 format!("the {kind:?} watch on {path} is {}", if is_set { "set" } else { "removed" })
             };
-            let rule = format!("{became:?} of /a/b removes exactly the one-shot watches that it fires");
+            let rule = format!("{became:?} of {changed} removes exactly the one-shot watches that it fires");
             expect(rule, describe(!is_consumed), describe(watches.has(connection, path, kind)));
         }
     }
@@ -196,7 +202,17 @@ fn part_c_persistent_watches_stay() {
     for (index, &one) in all.iter().enumerate() {
         for &other in &all[index..] {
             for became in [EventType::Created, EventType::Deleted, EventType::DataChanged] {
-                expect_table(&[&[one], &[other], &[one, other]], became);
+                expect_table(&[&[one], &[other], &[one, other]], became, "/a/b");
+            }
+        }
+    }
+
+    // Change the root, its child, a deep descendant, and znodes whose names only begin like a watched one.
+    for &watch in &all {
+        expect_table(&[&[watch], &[watch]], EventType::DataChanged, "/");
+        for changed in ["/a", "/a/b/c/d/e", "/ab", "/a/bc"] {
+            for became in [EventType::Created, EventType::Deleted, EventType::DataChanged] {
+                expect_table(&[&[watch], &[watch]], became, changed);
             }
         }
     }
@@ -271,4 +287,91 @@ fn part_c_returning_client_hears_what_it_missed() {
         SavedWatches { seen, data: owned(&["/same"]), children: owned(&["/new"]), ..SavedWatches::default() };
     let missed = notified(&service.ask(3, Request::SetWatches(saved)));
     expect("a data watch depends only on mzxid, and a child watch only on pzxid", vec![], missed);
+
+    check_table_of_missed_events();
+}
+
+/// Restores watches on a missing znode, and on znodes whose `mzxid` and `pzxid` are below, at or above `seen`.
+fn check_table_of_missed_events() {
+    const SEEN: u64 = 10;
+    let mut nodes = Nodes::default();
+    let mut paths = vec!["/absent".to_string()];
+    for mzxid in [SEEN + 1, SEEN, SEEN - 1] {
+        for pzxid in [SEEN - 1, SEEN + 1, SEEN] {
+            // If both zxids are above `seen`, the znode was deleted and created again, so its version is 0.
+            let mut node = Znode::default();
+            node.czxid = mzxid.min(pzxid);
+            node.mzxid = mzxid;
+            node.pzxid = pzxid;
+            node.version = i32::from(mzxid > node.czxid);
+            node.children_ever = i32::from(pzxid > node.czxid);
+            let path = format!("/mzxid-{mzxid}-pzxid-{pzxid}");
+            nodes.put(&path, Some(node));
+            paths.push(path);
+        }
+    }
+    paths.push("/also-absent".to_string());
+
+    let none = SavedWatches { seen: SEEN, ..SavedWatches::default() };
+    for saved in [
+        SavedWatches { data: paths.clone(), ..none.clone() },
+        SavedWatches { missing: paths.clone(), ..none.clone() },
+        SavedWatches { children: paths.clone(), ..none.clone() },
+        SavedWatches { data: paths.clone(), children: paths.clone(), ..none.clone() },
+    ] {
+        let mut watches = Watches::default();
+        let missed = watches.take_up(1, saved.clone(), &nodes);
+
+        for path in &paths {
+            let (expected_events, expected_watches) = restored(&saved, path, nodes.get(path));
+            let lists = [("data", &saved.data), ("missing", &saved.missing), ("children", &saved.children)];
+            let lists: Vec<&str> =
+                lists.iter().filter(|(_, list)| !list.is_empty()).map(|(name, _)| *name).collect();
+            let situation = format!("{path} is in the lists {lists:?}, and `seen` is {SEEN}");
+
+            let events = missed.iter().filter(|event| event.path == *path).map(|event| event.became);
+            expect(
+                format!("a client gets the events that it missed ({situation})"),
+                expected_events,
+                events.collect(),
+            );
+            let set_again =
+                [WatchKind::Children, WatchKind::Data].into_iter().filter(|kind| watches.has(1, path, *kind));
+            let rule = format!("exactly the watches that missed nothing are set again ({situation})");
+            expect(rule, expected_watches, set_again.collect());
+        }
+    }
+}
+
+/// Returns the events for `path` and the watches that are set on it, according to the table of `take_up`.
+fn restored(
+    saved: &SavedWatches,
+    path: &str,
+    node: Option<&Znode>,
+) -> (BTreeSet<EventType>, BTreeSet<WatchKind>) {
+    let (on_data, on_missing, on_children) = match node {
+        None => (Some(EventType::Deleted), None, Some(EventType::Deleted)),
+        Some(node) => (
+            (node.mzxid > saved.seen).then_some(EventType::DataChanged),
+            Some(EventType::Created),
+            (node.pzxid > saved.seen).then_some(EventType::ChildrenChanged),
+        ),
+    };
+
+    let mut events = BTreeSet::new();
+    let mut watches = BTreeSet::new();
+    for (list, kind, missed) in [
+        (&saved.data, WatchKind::Data, on_data),
+        (&saved.missing, WatchKind::Data, on_missing),
+        (&saved.children, WatchKind::Children, on_children),
+    ] {
+        if !list.iter().any(|watched| watched == path) {
+            continue;
+        }
+        match missed {
+            Some(became) => events.insert(became),
+            None => watches.insert(kind),
+        };
+    }
+    (events, watches)
 }

@@ -3,6 +3,7 @@
 mod progress;
 mod service;
 
+use coordination::acl;
 use coordination::error::Error;
 use coordination::node::Node;
 use coordination::node::Output;
@@ -16,7 +17,7 @@ use coordination::zk::{Step, Stop, Zk};
 use coordination::znode::Lifetime;
 use progress::expect_finished;
 use service::interleaving::{Interleaving, Schedule};
-use service::{create, delete, plain};
+use service::{create, delete, granting, plain, set};
 use simnet::campaign::coverage_is_required;
 use simnet::delay::Delay;
 use simnet::lab::{Setup, TestCase};
@@ -34,7 +35,7 @@ fn trial(seed: u64) -> Trial {
 #[test]
 fn part_d_store_refuses_a_former_holder() {
     let (mut store, _) = Solo::start(NodeId(0), || Node::Store(Store::default()));
-    for token in [3, 3, 7, 5, 6, 7, 8] {
+    for token in [3, 3, 7, 5, 6, 7, 8, 7, 1] {
         store.receive(NodeId(1), coordination::Message::Store { token });
     }
     let outputs = store.take_outputs();
@@ -48,6 +49,8 @@ fn part_d_store_refuses_a_former_holder() {
             Output::Refused { token: 6 },
             Output::Stored { token: 7 },
             Output::Stored { token: 8 },
+            Output::Refused { token: 7 },
+            Output::Refused { token: 1 },
         ],
         outputs,
     );
@@ -111,6 +114,16 @@ fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
         "sends create, getChildren, create; returns 1-write-0000000009",
         &take(&["11-write-0000000007"]),
     );
+    expect(
+        "the client finds its own znode anywhere in the queue",
+        "sends create, getChildren; returns 1-write-0000000007",
+        &take(&["1-read-0000000006", "1-write-0000000007", "2-write-0000000008"]),
+    );
+    expect(
+        "the client retries if the queue is empty",
+        "sends create, getChildren, create; returns 1-write-0000000009",
+        &take(&[]),
+    );
 
     let lost = || Err(Error::ConnectionLoss.into());
     let listed = |names: &[&str]| {
@@ -123,6 +136,11 @@ fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
         Ok("1-write-0000000004".to_string()),
         name,
     );
+
+    let mut answers: VecDeque<Step<Response>> = (0..6).flat_map(|_| [lost(), listed(&[])]).collect();
+    answers.extend([lost(), listed(&["1-write-0000000004"])]);
+    let name = take_a_number(&mut FakeSession { answers, requests: Vec::new() }, "/lock", "write", b"");
+    expect("the client retries however many creates are lost", Ok("1-write-0000000004".to_string()), name);
 
     // A client may list a root in which it may not create, so only the create reports `NoAuth`.
     let refused = || Err(Error::NoAuth.into());
@@ -151,6 +169,16 @@ fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
     );
     let missing = take_a_number(&mut zk, "/none", "write", b"");
     expect("take_a_number passes on other errors", Err(Error::NoNode.into()), missing);
+
+    for schedule in Schedule::all() {
+        let mut zk = Interleaving::new(&[plain("/lock")], &[], schedule);
+        let _ = take_a_number(&mut zk, "/lock", "read", b"mine");
+
+        let node = zk.tree().nodes().get("/lock/1-read-0000000000");
+        let got = node.map(|node| (node.life, node.data.as_deref()));
+        let rule = "a retry creates the same znode as the first attempt";
+        zk.expect(rule, &format!("1-read-0000000000, with {expected:?}"), got == expected, got);
+    }
 }
 
 /// The znodes that precede the client's own, in queue order. Their alphabetical order is the reverse.
@@ -199,6 +227,41 @@ fn expect_turn_after(access: Access, blockers: &[&str]) {
     let later = [&[create("/lock/0-write-", Kind::Ephemeral, true)], &nearest_first[..]].concat();
     let (result, zk) = lock_behind_queue(access, &later, Schedule::SLOW);
     zk.expect("a later znode does not block a client", "the lock", result.is_ok(), &result);
+
+    check_interference(access, blockers);
+}
+
+/// Checks a client that waits for `blockers`, while other clients change or delete znodes of the queue.
+fn check_interference(access: Access, blockers: &[&str]) {
+    let mine = match access {
+        Access::Shared => "/lock/1-read-0000000004",
+        Access::Exclusive => "/lock/1-write-0000000004",
+    };
+    let releases: Vec<Operation> = blockers.iter().map(|path| delete(path, -1)).collect();
+
+    let (nearest, farther) = blockers.split_last().expect("the client has to wait");
+    let others = [&releases[..farther.len()], &[set(nearest, "new", -1)]].concat();
+    let (result, zk) = lock_behind_queue(access, &others, Schedule::SLOW);
+    let rule = "a client keeps waiting if only the data of its last blocker changes";
+    zk.expect(rule, &format!("it waits for {nearest}"), result == Err(Stop::NotYet), &result);
+
+    let others = [&[set(mine, "new", -1)], &releases[..]].concat();
+    let (result, zk) = lock_behind_queue(access, &others, Schedule::SLOW);
+    let czxid = zk.tree().nodes().get(mine).map(|node| node.czxid);
+    let is_right = matches!(&result, Ok(lock) if Some(lock.token) == czxid);
+    let rule = "the token is the znode's czxid, even after its data has changed";
+    zk.expect(rule, &format!("the token {czxid:?}"), is_right, &result);
+
+    let others = [&[delete(mine, -1)], &releases[..]].concat();
+    let (result, zk) = lock_behind_queue(access, &others, Schedule::SLOW);
+    let rule = "a waiter whose own znode has disappeared fails, even if nothing else blocks it";
+    zk.expect(rule, "SessionExpired", result == Err(Error::SessionExpired.into()), &result);
+
+    let unreadable = [plain("/lock"), granting(QUEUE[0], acl::WRITE)];
+    let mut zk = Interleaving::new(&unreadable, &[], Schedule::SLOW);
+    let result = lock(&mut zk, "/lock", access);
+    let rule = "a client that may not watch its blocker passes on the error";
+    zk.expect(rule, "NoAuth", result == Err(Error::NoAuth.into()), &result);
 }
 
 #[test]
@@ -294,6 +357,20 @@ fn part_d_barrier_opens_when_all_are_there() {
         result.is_ok(),
         result,
     );
+    expect(
+        "a client also registers if `ready` exists already, so that `leave` waits for it",
+        Some(Lifetime::Ephemeral(1)),
+        lifetime(&zk, "/barrier/me"),
+    );
+    let mut zk = Interleaving::new(&[granting("/barrier", acl::READ)], &[], Schedule::SLOW);
+    let result = enter(&mut zk, "/barrier", "me", 3);
+    zk.expect(
+        "a client that may not register passes on the error",
+        "NoAuth",
+        result == Err(Error::NoAuth.into()),
+        result,
+    );
+
     let last_member = [plain("/barrier/b"), plain("/barrier/ready"), delete("/barrier/b", -1)];
     for schedule in Schedule::all() {
         for members in [&["a", "b"][..], &["a", "b", "c"]] {
@@ -304,6 +381,13 @@ fn part_d_barrier_opens_when_all_are_there() {
                 "Ok, and a persistent `ready`",
                 result.is_ok() && ready == Some(Lifetime::Persistent),
                 format_args!("{result:?}, and `ready` is {ready:?}"),
+            );
+            let children = zk.children("/barrier");
+            zk.expect(
+                "a client stays registered after it passes",
+                "the child `me`",
+                children.contains(&"me"),
+                &children,
             );
         }
         let (result, zk) = enter_with(&["a"], &last_member, schedule);

@@ -24,7 +24,9 @@ use std::collections::BTreeSet;
 fn part_e_all_leave_the_double_barrier_together() {
     // The other two members disappear in either order, as they do when their sessions expire.
     let initial = ["/barrier", "/barrier/a", "/barrier/b", "/barrier/s", "/barrier/ready"].map(plain);
-    for (me, first, second) in [("a", "b", "s"), ("a", "s", "b"), ("b", "a", "s"), ("s", "b", "a")] {
+    for (me, first, second) in
+        [("a", "b", "s"), ("a", "s", "b"), ("b", "a", "s"), ("b", "s", "a"), ("s", "a", "b"), ("s", "b", "a")]
+    {
         let others = [first, second].map(|name| delete(&format!("/barrier/{name}"), -1));
         for schedule in Schedule::all() {
             let mut zk = Interleaving::new(&initial, &others, schedule);
@@ -38,6 +40,14 @@ fn part_e_all_leave_the_double_barrier_together() {
             );
         }
     }
+
+    // The only member may not delete its znode.
+    let initial =
+        [granting("/barrier", acl::READ | acl::CREATE), plain("/barrier/a"), plain("/barrier/ready")];
+    let mut zk = Interleaving::new(&initial, &[], Schedule::SLOW);
+    let result = barrier::leave(&mut zk, "/barrier", "a");
+    zk.expect("`leave` passes on errors", "NoAuth", result == Err(Stop::Error(Error::NoAuth)), result);
+
     Campaign::new(this_test!()).seeds(200).run(|trial| {
         let size = 1 + (trial.seed % 6) as u32;
         let case = TestCase::fault_free(Roles { together: size, ..Roles::none() });
@@ -97,6 +107,39 @@ fn take_and_finish(zk: &mut Interleaving) -> String {
     item.name
 }
 
+/// Checks a queue with an unrelated child and one item, whose data a producer has replaced with empty data.
+fn check_unusual_queue() {
+    let item = "item-0000000001";
+    let path = format!("/queue/{item}");
+    let queued = [plain("/queue"), plain("/queue/config-0000000000"), plain(&path), set(&path, "", -1)];
+    let claimed =
+        [plain("/queue"), creation(&format!("/queue/taken-eu-1-{item}"), b"", Kind::Persistent, false)];
+
+    for (situation, initial) in [("is queued", &queued[..]), ("was claimed before a restart", &claimed[..])] {
+        let mut zk = Interleaving::new(initial, &[], Schedule::SLOW);
+        let result = queue::take(&mut zk, "/queue", "eu-1");
+
+        let is_right = matches!(&result, Ok(taken) if taken.name == item && taken.data.is_empty());
+        let rule = format!("the consumer eu-1 gets the only item, which is empty and {situation}");
+        zk.expect(&rule, &format!("{item}, with empty data"), is_right, &result);
+    }
+}
+
+/// Checks that a consumer does not mistake `NoAuth` for the loss of an item to another consumer.
+fn check_refused_consumer() {
+    let item = "/queue/item-0000000000";
+    for (action, initial) in [
+        ("read", [plain("/queue"), granting(item, acl::WRITE)]),
+        ("delete", [granting("/queue", acl::READ | acl::CREATE), plain(item)]),
+    ] {
+        let mut zk = Interleaving::new(&initial, &[], Schedule::SLOW);
+        let result = queue::take(&mut zk, "/queue", "t1");
+
+        let rule = format!("a consumer that may not {action} the item passes on the error");
+        zk.expect(&rule, "NoAuth", result == Err(Stop::Error(Error::NoAuth)), &result);
+    }
+}
+
 #[test]
 fn part_e_each_item_goes_to_one_client() {
     let [first, second] = ["item-0000000001", "item-0000000002"];
@@ -111,7 +154,11 @@ fn part_e_each_item_goes_to_one_client() {
         let name = take_and_finish(&mut zk);
         zk.expect("a consumer takes the oldest item", first, name == first, &name);
         // Another consumer competes for the first item.
-        take_and_finish(&mut Interleaving::new(&full, &[delete(&format!("/queue/{first}"), -1)], schedule));
+        let three = [&full[..], &[queued("item-0000000003")]].concat();
+        let mut zk = Interleaving::new(&three, &[delete(&format!("/queue/{first}"), -1)], schedule);
+        let name = take_and_finish(&mut zk);
+        let rule = "a consumer that loses the oldest item takes the next oldest";
+        zk.expect(rule, &format!("{first} or {second}"), name == first || name == second, &name);
         // The consumer has to wait. Another one may take the first item that arrives.
         let others = [queued(first), delete(&format!("/queue/{first}"), -1), queued(second)];
         take_and_finish(&mut Interleaving::new(&empty, &others, schedule));
@@ -135,6 +182,9 @@ fn part_e_each_item_goes_to_one_client() {
         name == "item-0000000007",
         &name,
     );
+    check_unusual_queue();
+    check_refused_consumer();
+
     Campaign::new(this_test!()).seeds(200).run(|trial| {
         let case = TestCase::fault_free(Roles { queue: 3, rounds: 4, ..Roles::none() });
         let mut sim = case.begin(trial);
@@ -151,6 +201,38 @@ fn part_e_each_item_goes_to_one_client() {
         }
         sim
     });
+}
+
+/// Changes the znode only while the follower waits, so that it has no reason to skip a version.
+fn check_slow_changes() {
+    let others = [
+        set("/config", "same", -1),
+        set("/config", "same", -1),
+        set("/config", "", -1),
+        delete("/config", -1),
+        plain("/config"),
+        delete("/config", -1),
+        creation("/config", b"last", Kind::Persistent, false),
+        set("/config", "too late", -1),
+    ];
+    let mut zk =
+        Interleaving::new(&[creation("/config", b"", Kind::Persistent, false)], &others, Schedule::SLOW);
+
+    let mut calls = Vec::new();
+    let result = group::follow_data(&mut zk, "/config", |_, data, version| {
+        calls.push(format!("'{}' at {version}", String::from_utf8_lossy(data)));
+        data == b"last"
+    });
+
+    // A follower may report a version twice.
+    calls.dedup();
+    let expected = ["'' at 0", "'same' at 1", "'same' at 2", "'' at 3", "'data' at 0", "'last' at 0"];
+    zk.expect(
+        "a follower reports the first version and each change, until `on_change` returns true",
+        &format!("Ok, after the calls {expected:?}"),
+        result.is_ok() && calls == expected,
+        format_args!("{result:?}, after the calls {calls:?}"),
+    );
 }
 
 #[test]
@@ -179,6 +261,8 @@ fn part_e_followers_miss_no_last_change() {
             );
         }
     }
+    check_slow_changes();
+
     let mut zk = Interleaving::new(&[granting("/config", acl::WRITE)], &[], Schedule::SLOW);
     let result = group::follow_data(&mut zk, "/config", |_, _, _| true);
     zk.expect(

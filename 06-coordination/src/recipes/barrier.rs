@@ -14,6 +14,7 @@ const READY: &str = "ready";
 /// `root` must exist, and `name` must be unique among the clients. The client registers as the ephemeral
 /// child `name`, which [`group::join`] creates. Any client that counts at least `size` members creates the
 /// persistent child `ready`. A client passes once `ready` exists, even if other members have left by then.
+/// It registers even if `ready` exists already, and stays registered until it calls [`leave`].
 ///
 /// # Errors
 /// Passes on any error from `zk` except `ConnectionLoss`, after which it retries.

@@ -60,7 +60,8 @@ pub fn follow_members(
 /// change, until it returns true.
 ///
 /// Versions that follow each other quickly may be skipped, but the latest version is always reported
-/// eventually. While the znode does not exist, at first or after a deletion, this waits for its creation.
+/// eventually. While the znode does not exist, at first or after a deletion, this waits for its creation,
+/// and does not call `on_change`. A new version counts as a change even if its data is empty or the same.
 ///
 /// # Errors
 /// Passes on any error from `zk` except `NoNode`.

@@ -3,6 +3,7 @@
 
 pub mod incarnation;
 pub mod interleaving;
+pub mod model;
 
 use coordination::Message;
 use coordination::acl::{Acl, Identity};

@@ -327,17 +327,17 @@ fn check_table_of_missed_events() {
             let lists = [("data", &saved.data), ("missing", &saved.missing), ("children", &saved.children)];
             let lists: Vec<&str> =
                 lists.iter().filter(|(_, list)| !list.is_empty()).map(|(name, _)| *name).collect();
-            let situation = format!("{path} is in the lists {lists:?}, and `seen` is {SEEN}");
+            let details = format!("{path} is in the lists {lists:?}, and `seen` is {SEEN}");
 
             let events = missed.iter().filter(|event| event.path == *path).map(|event| event.became);
             expect(
-                format!("a client gets the events that it missed ({situation})"),
+                format!("a client gets the events that it missed ({details})"),
                 expected_events,
                 events.collect(),
             );
             let set_again =
                 [WatchKind::Children, WatchKind::Data].into_iter().filter(|kind| watches.has(1, path, *kind));
-            let rule = format!("exactly the watches that missed nothing are set again ({situation})");
+            let rule = format!("exactly the watches that missed nothing are set again ({details})");
             expect(rule, expected_watches, set_again.collect());
         }
     }

@@ -115,12 +115,12 @@ fn check_unusual_queue() {
     let claimed =
         [plain("/queue"), creation(&format!("/queue/taken-eu-1-{item}"), b"", Kind::Persistent, false)];
 
-    for (situation, initial) in [("is queued", &queued[..]), ("was claimed before a restart", &claimed[..])] {
+    for (details, initial) in [("is queued", &queued[..]), ("was claimed before a restart", &claimed[..])] {
         let mut zk = Interleaving::new(initial, &[], Schedule::SLOW);
         let result = queue::take(&mut zk, "/queue", "eu-1");
 
         let is_right = matches!(&result, Ok(taken) if taken.name == item && taken.data.is_empty());
-        let rule = format!("the consumer eu-1 gets the only item, which is empty and {situation}");
+        let rule = format!("the consumer eu-1 gets the only item, which is empty and {details}");
         zk.expect(&rule, &format!("{item}, with empty data"), is_right, &result);
     }
 }

@@ -79,18 +79,18 @@ fn check_against_a_list(size: usize) {
     for (newest, payload) in payloads.iter().enumerate() {
         let sqn = window.push(payload.clone());
 
-        let situation = format!("a window of {size}, after the payloads {:?}", &payloads[..=newest]);
+        let details = format!("a window of {size}, after the payloads {:?}", &payloads[..=newest]);
         let oldest = (newest + 1).saturating_sub(size);
-        expect(format!("every packet gets the next number ({situation})"), first.plus(newest as u32), sqn);
+        expect(format!("every packet gets the next number ({details})"), first.plus(newest as u32), sqn);
         expect(
-            format!("the trailing edge is the oldest packet ({situation})"),
+            format!("the trailing edge is the oldest packet ({details})"),
             first.plus(oldest as u32),
             window.trail(),
         );
         for (index, payload) in payloads.iter().enumerate() {
             let sqn = first.plus(index as u32);
             let expected = if (oldest..=newest).contains(&index) { Some(payload) } else { None };
-            let rule = format!("`get({sqn})` finds a packet exactly if it is in the window ({situation})");
+            let rule = format!("`get({sqn})` finds a packet exactly if it is in the window ({details})");
             expect(rule, expected, window.get(sqn));
         }
     }

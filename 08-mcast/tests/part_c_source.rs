@@ -456,7 +456,7 @@ fn check_repairs(steps: &[Step]) {
         let sent = source.receive(FIRST, nak(&requested));
 
         let trail = lead + 1 - WINDOW;
-        let situation = format!(
+        let details = format!(
             "a NAK for {requested:?} at {now:?}, with the window {trail}..={lead} and the last repairs \
              {repaired_at:?}"
         );
@@ -475,16 +475,16 @@ fn check_repairs(steps: &[Step]) {
             ncfs.push(Packet::Ncf { tsi: TSI, sqns: confirmed, source: PATH });
         }
 
-        expect(format!("one NCF lists the packets in the window ({situation})"), ncfs, confirmations(&sent));
+        expect(format!("one NCF lists the packets in the window ({details})"), ncfs, confirmations(&sent));
         let mut got = multicast(&sent, &["RDATA", "ODATA"]);
         got.sort_by_key(sqn);
         expect(
-            format!("a packet is repaired unless it was less than 100 ms ago ({situation})"),
+            format!("a packet is repaired unless it was less than 100 ms ago ({details})"),
             &repairs,
             &got,
         );
         if !repairs.is_empty() {
-            let rule = format!("a repair restarts the heartbeat, which fires in 100 ms ({situation})");
+            let rule = format!("a repair restarts the heartbeat, which fires in 100 ms ({details})");
             expect(rule, Some(100), heartbeat_ms(&source));
         }
     }

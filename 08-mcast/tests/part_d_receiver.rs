@@ -414,14 +414,14 @@ fn repaired(window: &ReceiveWindow, except: Option<u32>) -> ReceiveWindow {
 }
 
 /// Returns the state of each packet that `window` knows of, and checks what `read` returns for them.
-fn states_of(window: &ReceiveWindow, situation: &str) -> Vec<State> {
+fn states_of(window: &ReceiveWindow, details: &str) -> Vec<State> {
     let mut states = Vec::new();
     for item in read_all(&mut repaired(window, None)) {
         let index = states.len() as u32;
         match item {
             Next::Lost(count) => {
                 let is_right = (1..=8).contains(&count) && states.last() != Some(&State::Lost);
-                let rule = format!("`read` returns consecutive lost packets as one item ({situation})");
+                let rule = format!("`read` returns consecutive lost packets as one item ({details})");
                 expect_that(
                     rule,
                     "one item with their number",
@@ -432,7 +432,7 @@ fn states_of(window: &ReceiveWindow, situation: &str) -> Vec<State> {
             }
             Next::Data(data) => {
                 expect(
-                    format_args!("`read` returns the payloads in order ({situation})"),
+                    format_args!("`read` returns the payloads in order ({details})"),
                     payload(index),
                     data,
                 );
@@ -450,8 +450,8 @@ fn states_of(window: &ReceiveWindow, situation: &str) -> Vec<State> {
 
 #[track_caller]
 fn expect_states(rule: &str, before: &[State], expected: &[State], window: &ReceiveWindow) {
-    let situation = format!("packets 0 to 2 of a window of 4 were {before:?}");
-    expect(format_args!("{rule} ({situation})"), expected, &states_of(window, &situation)[..]);
+    let details = format!("packets 0 to 2 of a window of 4 were {before:?}");
+    expect(format_args!("{rule} ({details})"), expected, &states_of(window, &details)[..]);
 }
 
 /// Marks the missing packets among the first `count` as lost.

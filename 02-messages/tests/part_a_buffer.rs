@@ -146,7 +146,8 @@ fn part_a_reordering_returns_messages_in_every_order() {
 fn expect_frequency(rule: &str, count: u64, trials: u64, one_in: u64) {
     let mean = trials / one_in;
     let deviation = (trials * (one_in - 1)).isqrt() / one_in + 1;
-    let expected = format!("{} to {} times in {trials} trials", mean - 5 * deviation, mean + 5 * deviation);
+    let min = mean.saturating_sub(5 * deviation);
+    let expected = format!("{min} to {} times in {trials} trials", mean + 5 * deviation);
     require(rule, count.abs_diff(mean) <= 5 * deviation, expected, format!("count: {count}"));
 }
 
@@ -260,6 +261,24 @@ fn part_a_delaying_counts_the_nulls_of_each_reader() {
     buffer.send(P, 4);
     let rule = "the count of nulls also restarts when a call finds the inner buffer empty (the bound is 2)";
     expect_recv(rule, &mut buffer, P, &[None, None, Some(4)]);
+
+    // A message that is returned below the bound restarts the count too. The count is therefore 1 after a
+    // message and one null, and the next call returns null with the usual probability.
+    const CALLS: usize = 10_000;
+    let mut buffer = Delaying::new(1, Chance::percent(50), 2, Fifo::new());
+    for message in 0..CALLS as u64 {
+        buffer.send(P, message);
+    }
+    let mut first_nulls = 0;
+    let mut second_nulls = 0;
+    for results in recv_many(&mut buffer, P, CALLS).windows(3) {
+        if let [Some(_), None, next] = results {
+            first_nulls += 1;
+            second_nulls += u64::from(next.is_none());
+        }
+    }
+    let rule = "every message restarts the count, so with probability 50% and a bound of 2, a second null follows half of the first nulls";
+    expect_frequency(rule, second_nulls, first_nulls, 2);
 }
 
 /// A delaying buffer that wraps a reordering buffer respects both bounds, for 1,000 seeds.

@@ -9,13 +9,13 @@ use messages::link::receiver::Receiver;
 use messages::link::rules::{EXACTLY_ONCE, situation};
 use messages::link::sender::Sender;
 use messages::link::setup::{RECEIVER, Roles, SENDER};
-use messages::link::{Message, Node, Settings, Timer};
+use messages::link::{Message, Node, Settings, Timer, View};
 use simnet::checked::Answer;
 use simnet::lab::{Setup, TestCase};
 use simnet::rule::expect;
 use simnet::solo::Sent;
 use simnet::swarm::{NetworkConditions, Storm};
-use simnet::{Campaign, Chance, Delay, Plan, Solo, Violation, this_test};
+use simnet::{Campaign, Chance, Delay, Observe, Plan, Solo, Violation, this_test};
 use std::time::Duration;
 
 const fn ms(ms: u64) -> Duration {
@@ -219,6 +219,12 @@ fn part_b_sends_a_window_and_waits() {
             list(timers.iter().map(|(timer, after)| format!("timer {timer:?} in {after:?}")), "no timer")
         },
     );
+
+    let (_, sent) = self::sender(&["", "a"]);
+    expect_segments("an empty message is sent as one segment, like any other", &sent, &[8, 9]);
+
+    let (idle, _) = self::sender(&[]);
+    expect_no_timers("a sender without data sets no timer", &idle);
 }
 
 /// A cumulative acknowledgment slides the window, and new segments fill it.
@@ -230,6 +236,21 @@ fn part_b_an_acknowledgement_makes_room() {
     let sent = sender.receive(RECEIVER, Message::Ack { of: 0, next: 1 });
     // The window now has 2 free slots, but only one message is left.
     expect_segments("`next` acknowledges all segments before it", &sent, &[3]);
+
+    // The acknowledgments arrive while the timer is running.
+    let elapsed = ms(3);
+    let (mut sender, _) = self::sender(&["a", "b", "c"]);
+    sender.advance(elapsed);
+    sender.receive(RECEIVER, Message::Ack { of: 8, next: 9 });
+    let rule = "an acknowledgment that moves the window restarts the timer";
+    expect_timers(rule, &sender, &[(Timer::Resend, SETTINGS.resend)]);
+
+    sender.advance(elapsed);
+    sender.receive(RECEIVER, Message::Ack { of: 0, next: 9 });
+    sender.receive(RECEIVER, Message::Ack { of: 8, next: 9 });
+    let rule =
+        "a selective or repeated acknowledgment does not postpone the retransmission of a missing segment";
+    expect_timers(rule, &sender, &[(Timer::Resend, SETTINGS.resend - elapsed)]);
 }
 
 /// Stale acknowledgments, and those for segments that were never sent, have no effect.
@@ -247,6 +268,14 @@ fn part_b_an_old_acknowledgement_changes_nothing() {
         expect_segments(&rule, &sent, &[]);
         expect(&rule, &before, sender.process());
     }
+
+    // The window has room for 4 segments, but only 8 and 9 have been sent.
+    let (mut sender, _) = self::sender(&["a", "b"]);
+    let before = sender.process().clone();
+    let sent = sender.receive(RECEIVER, Message::Ack { of: 0, next: 1 });
+    let rule = format!("{unsent} (Ack of=0 next=1, with segments 8 and 9 in flight)");
+    expect_segments(&rule, &sent, &[]);
+    expect(&rule, &before, sender.process());
 }
 
 /// Only unacknowledged segments are retransmitted, with their original contents.
@@ -274,7 +303,7 @@ fn part_b_sends_again_what_has_not_come() {
 /// The timeout doubles up to its maximum, and is reset when the window moves.
 #[test]
 fn part_b_waits_longer_each_time() {
-    let (mut sender, _) = sender(&["a", "b"]);
+    let (mut sender, _) = sender(&["a", "b", "c"]);
     let mut timeouts = Vec::new();
     for _ in 0..5 {
         timeouts.extend(sender.timers().map(|(_, after)| after));
@@ -283,7 +312,7 @@ fn part_b_waits_longer_each_time() {
     let describe = |timeouts: &Vec<Duration>| format!("timeouts: {timeouts:?}");
     let rule = "the timeout doubles with each retransmission, up to the maximum";
     expect_with(rule, [10, 20, 40, 50, 50].map(ms).to_vec(), timeouts, describe);
-    sender.receive(RECEIVER, Message::Ack { of: 9, next: 8 });
+    sender.receive(RECEIVER, Message::Ack { of: 0, next: 8 });
     let rule = "an acknowledgment that does not move the window leaves the timeout unchanged";
     expect_timers(rule, &sender, &[(Timer::Resend, ms(50))]);
     sender.fire_next_timer();
@@ -295,6 +324,15 @@ fn part_b_waits_longer_each_time() {
     sender.fire_next_timer();
     let rule = "after progress, the timeout doubles from its initial value again";
     expect_timers(rule, &sender, &[(Timer::Resend, ms(20))]);
+
+    // One acknowledgment empties the window after a backoff, and the fifth message enters it.
+    let (mut sender, _) = self::sender(&["a", "b", "c", "d", "e"]);
+    sender.fire_next_timer();
+    sender.receive(RECEIVER, Message::Ack { of: 1, next: 2 });
+    let rule = "an acknowledgment of the whole window resets the timeout too";
+    expect_timers(rule, &sender, &[(Timer::Resend, SETTINGS.resend)]);
+    sender.fire_next_timer();
+    expect_timers(rule, &sender, &[(Timer::Resend, SETTINGS.resend * 2)]);
 }
 
 /// The timer is canceled once every segment is acknowledged.
@@ -346,6 +384,16 @@ fn part_b_joins_what_it_hands_on() {
     expect_reply(rule, &mut receiver, part(9, true, "c"), (9, 1), &["abc"]);
     let rule = "a message contains no bytes of the previous message";
     expect_reply(rule, &mut receiver, part(1, true, "f"), (1, 2), &["def"]);
+
+    expect_reply(
+        "an empty message is delivered like any other",
+        &mut receiver,
+        segment(2, ""),
+        (2, 3),
+        &[""],
+    );
+    let rule = "`delivered` counts complete messages, and not their fragments";
+    expect(rule, View::Receiver { next: 3, early: 0, delivered: 3 }, receiver.process().view());
 }
 
 /// Model checks a link that carries 5 messages. A `window` of `None` selects the largest safe window.

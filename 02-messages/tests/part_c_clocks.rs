@@ -126,11 +126,16 @@ fn part_c_a_vector_counts_what_happened_before() {
     }
 }
 
-/// For all pairs of small vectors, a receipt takes the maximum of each entry and counts as one more local event.
+/// For small clocks and timestamps, a receipt takes the maximum of each entry and counts as one more local event.
 #[test]
 fn part_c_a_receipt_knows_all_that_was_known_at_either_end() {
     for local in vectors(3) {
         for sent in vectors(3) {
+            // No message can depend on more events of its receiver than the receiver has had.
+            if sent[Q.index()] > local[Q.index()] {
+                continue;
+            }
+
             let mut clock = vector(local);
             clock.receive(Q, &vector(sent));
             let mut expected = [0, 1, 2].map(|process| local[process].max(sent[process]));

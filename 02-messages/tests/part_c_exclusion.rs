@@ -93,17 +93,22 @@ fn part_c_a_request_goes_to_all_others_under_one_stamp() {
 /// Rule 2: the acknowledgment has a later timestamp, whether the requester's clock is ahead or behind.
 #[test]
 fn part_c_a_request_is_acknowledged_with_a_later_stamp() {
+    // The clock of p1 is ahead of that of p2. After the first request, the clock of p3 is behind it.
     let (mut solo, _) = process(0);
-    for time in [7, 3, 9] {
-        let sent = solo.receive(P, Message::Request(stamp(time, P)));
+    for request in [stamp(7, P), stamp(3, R)] {
+        let sent = solo.receive(request.process, Message::Request(request));
+
         let is_later = |sent: &Sent<Message>| {
-            sent.to == P
-                && matches!(sent.message, Message::Acknowledge(at) if at > stamp(time, P) && at.process == ME)
+            sent.to == request.process
+                && matches!(sent.message, Message::Acknowledge(at) if at > request && at.process == ME)
         };
         require(
             "rule 2: a request is answered with one acknowledgment that has a later timestamp",
             sent.len() == 1 && is_later(&sent[0]),
-            format!("an Acknowledge to p1, with a timestamp of p2 after {}", stamp(time, P)),
+            format!(
+                "an Acknowledge to {}, with a timestamp of p2 after {request}",
+                process_name(request.process)
+            ),
             describe(&addressed(&sent)),
         );
     }
@@ -112,29 +117,32 @@ fn part_c_a_request_is_acknowledged_with_a_later_stamp() {
 /// Rule 5 (ii): every other process must send a later message. The same time with a lower process ID is not later.
 #[test]
 fn part_c_waits_until_all_others_were_heard_later_than_its_request() {
+    for (answers, silent) in [(R, P), (P, R)] {
+        let (mut solo, _) = process(1);
+        let (mine, _) = request(&mut solo);
+        solo.receive(answers, Message::Acknowledge(stamp(mine.time + 2, answers)));
+        let rule = format!("rule 5 (ii): {} has not sent a message yet", process_name(silent));
+        expect_granted(&rule, &mut solo, false);
+    }
+
+    // p3 and then p1 hold the resource. The release of p1 has the same time as the request of p2 but a lower
+    // process ID, so it precedes that request.
     let (mut solo, _) = process(1);
-    let (request, _) = request(&mut solo);
-    solo.receive(R, Message::Acknowledge(stamp(request.time + 5, R)));
-    expect_granted("rule 5 (ii): p1 has not sent a message yet", &mut solo, false);
-    // This message's timestamp has the same time as the request but a lower process ID, so it precedes the
-    // request. It therefore does not rule out that a request of p1 with an earlier timestamp is still on its
-    // way.
-    solo.receive(P, Message::Release(stamp(request.time, P)));
-    expect_granted(
-        "rule 5 (ii): the only message from p1 precedes the request in the order ⇒",
-        &mut solo,
-        false,
-    );
-    solo.receive(P, Message::Acknowledge(stamp(request.time + 1, P)));
-    expect_granted(
-        "rule 5: the request is first in the queue, and p1 and p3 have sent later messages",
-        &mut solo,
-        true,
-    );
+    solo.receive(P, Message::Request(stamp(4, P)));
+    solo.receive(R, Message::Request(stamp(1, R)));
+    solo.receive(R, Message::Release(stamp(10, R)));
+    let (mine, _) = request(&mut solo);
+    solo.receive(R, Message::Acknowledge(stamp(mine.time + 2, R)));
+    solo.receive(P, Message::Release(stamp(mine.time, P)));
+    let rule = "rule 5 (ii): the latest message from p1 precedes the request in the order ⇒";
+    expect_granted(rule, &mut solo, false);
+    solo.receive(P, Message::Acknowledge(stamp(mine.time + 2, P)));
+    let rule = "rule 5: the request is first in the queue, and p1 and p3 have sent later messages";
+    expect_granted(rule, &mut solo, true);
 
     let (mut solo, _) = process(1);
-    let (mine, _) = self::request(&mut solo);
-    solo.receive(P, Message::Release(stamp(mine.time + 1, P)));
+    let (mine, _) = request(&mut solo);
+    solo.receive(P, Message::Acknowledge(stamp(mine.time + 2, P)));
     solo.receive(R, Message::Request(stamp(mine.time, R)));
     let rule =
         "rule 5 (ii): a message of any kind counts, and the same time with a higher process ID is later";
@@ -201,6 +209,9 @@ fn part_c_a_release_is_told_to_all_and_makes_room_in_the_queue() {
     let rule = "rule 3: every other process receives the release, with a later timestamp";
     let expected = format!("a Release to p1 and p3, with a timestamp of p2 after {first}");
     require(rule, receivers == [P, R], expected, describe(&addressed(&sent)));
+    let rule = "rule 3: a process clears `mine` when it releases the resource";
+    expect(rule, None, solo.process().view().mine);
+
     // The second request would wait forever if the first one were still in the queue.
     let (second, _) = request(&mut solo);
     for process in [P, R] {

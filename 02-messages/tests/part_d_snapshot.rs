@@ -338,38 +338,40 @@ fn part_d_snapshots_add_up_on_channels_put_in_order_in_any_weather_that_loses_no
         });
 }
 
-/// Of 5 global states, only the one without work at any process or in any channel counts as terminated.
+/// Checks the result of `has_terminated` for `global`, whose remaining work is described by `work`.
+#[track_caller]
+fn expect_terminated(work: &str, global: &Global<Diffusing>, expected: bool) {
+    let rule =
+        "a computation has terminated if and only if all processes are passive and all channels are empty";
+    expect_with(rule, expected, Diffusing::has_terminated(global), |result| {
+        format!("has_terminated returns {result} for a state with {work}")
+    });
+}
+
+/// One unit of work, at any of 3 processes or in any of their channels, means that there is no termination.
 #[test]
 fn part_d_work_on_its_way_is_work() {
-    let global = |work: [u32; 2], in_flight: &[u32]| Global::<Diffusing> {
-        parts: vec![
-            (P, Part { state: work[0], channels: vec![Channel { from: ME, messages: Vec::new() }] }),
-            (
-                ME,
-                Part {
-                    state: work[1],
-                    channels: vec![Channel {
-                        from: P,
-                        messages: in_flight.iter().copied().map(Work).collect(),
-                    }],
-                },
-            ),
-        ],
-    };
-    for (work, in_flight, expected) in [
-        ([0, 0], &[][..], true),
-        ([0, 1], &[], false),
-        ([1, 0], &[], false),
-        ([0, 0], &[2], false),
-        ([3, 0], &[1], false),
-    ] {
-        let got = Diffusing::has_terminated(&global(work, in_flight));
-        let rule = "a computation has terminated if and only if all processes are passive and all channels are empty";
-        expect_with(rule, expected, got, |result| {
-            format!(
-                "has_terminated returns {result} for work {work:?} at the processes and {in_flight:?} in flight"
-            )
-        });
+    let processes = [P, ME, R];
+    let mut idle = Global::<Diffusing> { parts: Vec::new() };
+    for process in processes {
+        let senders = processes.into_iter().filter(|from| *from != process);
+        let channels = senders.map(|from| Channel { from, messages: Vec::new() }).collect();
+        idle.parts.push((process, Part { state: 0, channels }));
+    }
+    expect_terminated("no work", &idle, true);
+
+    for (index, (process, part)) in idle.parts.iter().enumerate() {
+        let name = process_name(*process);
+        let mut global = idle.clone();
+        global.parts[index].1.state = 1;
+        expect_terminated(&format!("1 unit of work at {name}"), &global, false);
+
+        for (position, channel) in part.channels.iter().enumerate() {
+            let mut global = idle.clone();
+            global.parts[index].1.channels[position].messages.push(Work(1));
+            let work = format!("1 unit of work in flight from {} to {name}", process_name(channel.from));
+            expect_terminated(&work, &global, false);
+        }
     }
 }
 

@@ -284,9 +284,21 @@ fn part_e_keeps_what_comes_too_early_and_forgets_what_comes_too_late() {
         describe(&addressed(&sent)),
     );
     expect_round("(BO6) the stored messages complete rounds 1 and 2", &solo, 3);
-    solo.receive(NodeId(2), report(1, One));
-    solo.receive(NodeId(2), proposal(2, Some(One)));
-    expect_round("a message for a past round has no effect", &solo, 3);
+
+    let rule = "a message for a past round has no effect";
+    expect_broadcasts(rule, &solo.receive(NodeId(2), report(1, Zero)), 3, &[]);
+    expect_broadcasts(rule, &solo.receive(NodeId(2), proposal(2, None)), 3, &[]);
+    expect_round(rule, &solo, 3);
+
+    // p2 has finished 5 rounds together with p3, and its messages arrive in reverse order.
+    let rounds_ahead = 5;
+    let (mut solo, _) = process(3, 1);
+    for round in (1..=rounds_ahead).rev() {
+        solo.receive(NodeId(1), proposal(round, None));
+        solo.receive(NodeId(1), report(round, One));
+    }
+    let rule = "messages are stored for every future round, and not only for the next one";
+    expect_round(rule, &solo, rounds_ahead + 1);
 }
 
 /// A process that has decided takes part in one more round, and then halts.
@@ -311,6 +323,12 @@ fn part_e_goes_one_more_round_for_the_others() {
     let sent = solo.receive(NodeId(1), proposal(2, Some(Zero)));
     expect_broadcasts("a process halts one round after its decision", &sent, 3, &[]);
     expect_decisions("(BO3) a process decides once", &mut solo, &[Output { value: Zero, round: 1 }]);
+
+    let rule = "a process that has halted ignores the messages of slower processes";
+    for message in [report(2, Zero), proposal(2, Some(Zero)), report(3, Zero)] {
+        expect_broadcasts(rule, &solo.receive(NodeId(2), message), 3, &[]);
+    }
+    expect_decisions(rule, &mut solo, &[]);
 }
 
 /// Returns the number of processes that have decided.

@@ -5,7 +5,7 @@ mod assertions;
 use assertions::{addressed, expect_no_timers, expect_timers, expect_verified, expect_with, list, require};
 use messages::commit::blocking::{Blocking, NONBLOCKING};
 use messages::commit::coordinator::Coordinator;
-use messages::commit::message::{Message, Pace, Timer};
+use messages::commit::message::{Entry, Message, Pace, Timer};
 use messages::commit::participant::Participant;
 use messages::commit::rules::{IN_DOUBT, NONTRIVIAL, PROGRESS, situation};
 use messages::commit::setup::COORDINATOR;
@@ -13,10 +13,12 @@ use messages::commit::{Decision, Node, Output, Roles, Vote};
 use simnet::checked::Question;
 use simnet::fault::{Fault, Plan};
 use simnet::lab::{Bounds, Setup, TestCase};
+use simnet::random::Purpose;
 use simnet::rule::expect;
 use simnet::solo::Sent;
+use simnet::storage::Contents;
 use simnet::trace::{Kind, Trace};
-use simnet::{Campaign, DiskOutcome, NodeId, Observe, Sim, Solo, this_test};
+use simnet::{Campaign, Context, DiskOutcome, NodeId, Observe, Process, Random, Sim, Solo, Time, this_test};
 use std::time::Duration;
 
 const P: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -35,6 +37,16 @@ fn pace() -> Pace {
 /// Starts a coordinator of 3 participants, and returns it with the messages that it sends first.
 fn coordinator() -> (Solo<Node>, Vec<Sent<Message>>) {
     Solo::start(COORDINATOR, || Node::Coordinator(Coordinator::new(P.to_vec(), pace())))
+}
+
+/// Returns a coordinator that has committed, and has received no acknowledgment.
+fn committed() -> Solo<Node> {
+    let (mut solo, _) = coordinator();
+    for from in P {
+        solo.receive(from, Message::Yes);
+    }
+    solo.take_outputs();
+    solo
 }
 
 /// Starts `p1`, one of 3 participants.
@@ -87,6 +99,53 @@ fn fire_timer(rule: &str, solo: &mut Solo<Node>) -> (Timer, Vec<Sent<Message>>) 
         .unwrap_or_else(|| panic!("rule broken: {rule}\n  expected: a timer is set\n  got: no timer is set"))
 }
 
+/// Checks that `timer` is set, and fires within `timeout`.
+#[track_caller]
+fn expect_timer_within(rule: &str, solo: &Solo<Node>, timer: Timer, timeout: Duration) {
+    let is_set = solo.timers().any(|(set, after)| *set == timer && after <= timeout);
+    let got = list(solo.timers().map(|(set, after)| format!("timer {set:?} in {after:?}")), "no timer");
+    require(rule, is_set, format!("timer {timer:?} in at most {timeout:?}"), got);
+}
+
+/// Returns the log of a new coordinator that has received `messages`, each given with its sender.
+fn log_after(messages: &[(NodeId, Message)]) -> Vec<Entry> {
+    let mut random = Random::new(0, Purpose::Workload);
+    let mut contents = Contents::default();
+    let mut effects = Vec::new();
+    let mut ctx: Context<'_, Node> =
+        Context::new(COORDINATOR, Time::ZERO, &mut random, &mut contents, &mut effects);
+
+    let mut node = Node::Coordinator(Coordinator::new(P.to_vec(), pace()));
+    node.start(&mut ctx);
+    for (from, message) in messages {
+        node.receive(*from, *message, &mut ctx);
+    }
+    ctx.storage().log()
+}
+
+/// Returns the messages that the coordinator receives in a transaction that commits.
+fn votes_and_acks() -> Vec<(NodeId, Message)> {
+    [to(&P, Message::Yes), to(&P, Message::Ack)].concat()
+}
+
+/// Checks that a duplicate adds nothing to the log of a coordinator that has finished.
+///
+/// The model checks call this first, because they would time out on a log that can grow without bound.
+#[track_caller]
+fn expect_duplicates_are_not_logged() {
+    let votes_with_a_no = vec![(P[0], Message::Yes), (P[1], Message::No), (P[2], Message::Yes)];
+    for messages in [votes_and_acks(), votes_with_a_no] {
+        let before = log_after(&messages);
+        for (from, duplicate) in &messages {
+            let mut repeated = messages.clone();
+            repeated.push((*from, *duplicate));
+
+            let rule = format!("a duplicate {duplicate:?} adds nothing to the coordinator's log");
+            expect_with(rule, &before, &log_after(&repeated), |log| format!("log: {log:?}"));
+        }
+    }
+}
+
 /// Returns one copy of `message` for each of `nodes`.
 fn to(nodes: &[NodeId], message: Message) -> Vec<(NodeId, Message)> {
     nodes.iter().map(|node| (*node, message)).collect()
@@ -131,6 +190,13 @@ fn part_e_a_yes_is_durable_before_it_is_said() {
     expect_decisions("(E6) a Yes vote is not a decision", &mut solo, &[]);
 
     expect_timers("after a Yes vote, the Ask timer replaces GiveUp", &solo, &[(Timer::Ask, pace().ask)]);
+
+    solo.receive(COORDINATOR, COMMIT);
+    let sent = addressed(&solo.receive(COORDINATOR, Message::VoteReq));
+    let rule = "(E7) a participant that has committed does not answer a delayed VoteReq with No";
+    require(rule, !sent.contains(&(COORDINATOR, Message::No)), "any reply but No, or none", describe(&sent));
+    expect_decisions("(AC2) a delayed VoteReq does not change a commit", &mut solo, &[Decision::Commit]);
+    expect_no_timers("a participant that has committed has no timer, even after a delayed VoteReq", &solo);
 }
 
 /// A participant that votes No aborts, and outputs that decision once.
@@ -162,6 +228,8 @@ fn part_e_commits_when_all_have_said_yes() {
         let sent = solo.receive(from, Message::Yes);
         expect_sent("(AC3) repeated votes from 2 of 3 participants are not enough to decide", &sent, &[]);
     }
+    // The last vote arrives while the Resend timer is running.
+    solo.advance(pace().resend / 2);
     let sent = solo.receive(P[2], Message::Yes);
     expect_sent("phase 2 sends the commit to every participant", &sent, &to(&P, COMMIT));
     expect_durable("(AC2) the commit record is durable before the decision is sent", &sent);
@@ -171,7 +239,11 @@ fn part_e_commits_when_all_have_said_yes() {
     let sent = solo.receive(P[1], Message::Yes);
     expect_sent("a Yes after the commit is answered with the decision", &sent, &[(P[1], COMMIT)]);
     expect_decisions("the coordinator outputs its decision once", &mut solo, &[]);
-    expect_timers("after a commit, only the Resend timer is set", &solo, &[(Timer::Resend, pace().resend)]);
+    expect_timers(
+        "after a commit, only the Resend timer is set, with a full timeout",
+        &solo,
+        &[(Timer::Resend, pace().resend)],
+    );
 
     let (mut solo, _) = coordinator();
     let sent = solo.receive(P[0], Message::DecisionReq);
@@ -196,6 +268,16 @@ fn part_e_one_no_aborts() {
 
     expect_sent("a No after the abort gets no reply", &solo.receive(P[0], Message::No), &[]);
     expect_decisions("the coordinator outputs its decision once", &mut solo, &[]);
+
+    for yes_votes in [0, P.len() - 1] {
+        let (mut solo, _) = coordinator();
+        for from in &P[..yes_votes] {
+            solo.receive(*from, Message::Yes);
+        }
+        let sent = solo.receive(P[yes_votes], Message::No);
+        let rule = format!("a No after {yes_votes} Yes votes aborts the transaction");
+        expect_sent(&rule, &sent, &to(&P, ABORT));
+    }
 }
 
 /// VoteReq and Commit are retransmitted to exactly the participants that have not answered.
@@ -209,6 +291,13 @@ fn part_e_sends_again_to_those_that_are_silent() {
         &sent,
         &to(&[P[0], P[2]], Message::VoteReq),
     );
+    let timers = [(Timer::Resend, pace().resend), (Timer::GiveUp, pace().give_up - pace().resend)];
+    expect_timers(
+        "retransmitting VoteReq restarts the Resend timer, and GiveUp keeps running",
+        &solo,
+        &timers,
+    );
+
     solo.receive(P[0], Message::Yes);
     solo.receive(P[2], Message::Yes);
     expect_sent("an acknowledgment gets no reply", &solo.receive(P[0], Message::Ack), &[]);
@@ -219,26 +308,66 @@ fn part_e_sends_again_to_those_that_are_silent() {
         &sent,
         &to(&[P[1], P[2]], COMMIT),
     );
+    let rule = "retransmitting the commit restarts the Resend timer";
+    expect_timers(rule, &solo, &[(Timer::Resend, pace().resend)]);
+
     solo.receive(P[1], Message::Ack);
     let rule = "the coordinator retransmits a commit until the last participant has acknowledged it";
     let (_, sent) = fire_timer(rule, &mut solo);
     expect_sent(rule, &sent, &[(P[2], COMMIT)]);
     solo.receive(P[2], Message::Ack);
     expect_no_timers("the last acknowledgment stops the retransmissions", &solo);
+
+    // The replies to these two messages may be lost, like the first commit.
+    let mut solo = committed();
+    solo.receive(P[0], Message::Yes);
+    solo.receive(P[1], Message::DecisionReq);
+    let rule = "neither a late Yes nor a DecisionReq counts as an acknowledgment";
+    let (_, sent) = fire_timer(rule, &mut solo);
+    expect_sent(rule, &sent, &to(&P, COMMIT));
+}
+
+/// The coordinator logs End at the last acknowledgment, and not again for a duplicate.
+#[test]
+fn part_e_end_is_logged_once() {
+    let messages = votes_and_acks();
+    let without_last_ack = &messages[..messages.len() - 1];
+
+    for (received, acks, expected) in [(without_last_ack, P.len() - 1, 0), (&messages[..], P.len(), 1)] {
+        let log = log_after(received);
+        let ends = log.iter().filter(|entry| **entry == Entry::End).count();
+        require(
+            "the coordinator logs End once, when every participant has acknowledged the commit",
+            ends == expected,
+            format!("End records after {acks} of {} acknowledgments: {expected}", P.len()),
+            format!("log: {log:?}"),
+        );
+    }
+    expect_duplicates_are_not_logged();
 }
 
 /// The coordinator aborts if votes are still missing at its timeout.
 #[test]
 fn part_e_does_not_wait_for_votes_for_ever() {
-    let (mut solo, _) = coordinator();
-    solo.receive(P[0], Message::Yes);
-    let mut last = Vec::new();
-    for _ in 0..10 {
-        let Some((_, sent)) = solo.fire_next_timer() else { break };
-        last = sent;
+    for yes_votes in 0..P.len() {
+        let (mut solo, _) = coordinator();
+        for from in &P[..yes_votes] {
+            solo.receive(*from, Message::Yes);
+        }
+
+        // The Resend timer fires twice before GiveUp does.
+        let mut last = Vec::new();
+        for _ in 0..3 {
+            let Some((_, sent)) = solo.fire_next_timer() else { break };
+            last = sent;
+        }
+
+        let rule =
+            format!("the coordinator aborts when the GiveUp timer fires (Yes votes: {yes_votes} of 3)");
+        expect_sent(&rule, &last, &to(&P, ABORT));
+        expect_decisions(&rule, &mut solo, &[Decision::Abort]);
+        expect_no_timers("a coordinator that has aborted cancels its timers", &solo);
     }
-    expect_sent("the coordinator aborts when the GiveUp timer fires", &last, &to(&P, ABORT));
-    expect_no_timers("a coordinator that has aborted cancels its timers", &solo);
 }
 
 /// A participant syncs a commit before each Ack, and does not acknowledge an abort.
@@ -255,16 +384,24 @@ fn part_e_a_decision_is_noted_and_acknowledged() {
         expect_durable("(AC2) a commit is durable before it is acknowledged", &sent);
     }
     expect_decisions("a participant outputs its decision once", &mut solo, &[Decision::Commit]);
+    expect_no_timers("a participant that has committed cancels its timers", &solo);
+
     let mut solo = prepared();
     expect_sent("with presumed abort, an Abort is not acknowledged", &solo.receive(COORDINATOR, ABORT), &[]);
     expect_decisions("a participant outputs its decision", &mut solo, &[Decision::Abort]);
-
     expect_no_timers("a participant that has decided cancels its timers", &solo);
+
+    let rule = "a repeated Abort has no effect";
+    expect_sent(rule, &solo.receive(P[1], ABORT), &[]);
+    expect_decisions(rule, &mut solo, &[]);
+    solo.crash_and_restart(DiskOutcome::LoseUnsynced);
+    expect_decisions("an abort after a Yes vote is durable too", &mut solo, &[Decision::Abort]);
 
     let mut solo = participant(Vote::Yes);
     solo.receive(COORDINATOR, ABORT);
     let rule = "a participant adopts an abort that arrives before VoteReq";
     expect_decisions(rule, &mut solo, &[Decision::Abort]);
+    expect_no_timers("a participant that aborts before it has voted cancels its timers", &solo);
     expect_sent(rule, &solo.receive(COORDINATOR, Message::VoteReq), &[(COORDINATOR, Message::No)]);
     solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_decisions("a logged abort is output again after a crash", &mut solo, &[Decision::Abort]);
@@ -285,6 +422,14 @@ fn part_e_who_is_in_doubt_asks_and_decides_nothing() {
         expect_decisions(IN_DOUBT, &mut solo, &[]);
     }
     expect_timers("a participant in doubt asks at a fixed interval", &solo, &[(Timer::Ask, pace().ask)]);
+
+    let without_peers = || Node::Participant(Participant::new(COORDINATOR, Vec::new(), Vote::Yes, pace()));
+    let (mut solo, _) = Solo::start(P[0], without_peers);
+    solo.receive(COORDINATOR, Message::VoteReq);
+    let rule = "a participant without peers keeps asking the coordinator";
+    let (_, sent) = fire_timer(rule, &mut solo);
+    expect_sent(rule, &sent, &[(COORDINATOR, Message::DecisionReq)]);
+    expect_timers(rule, &solo, &[(Timer::Ask, pace().ask)]);
 }
 
 /// A participant that times out before voting aborts, and then votes No even after a crash.
@@ -329,6 +474,15 @@ fn part_e_a_participant_helps_another() {
     expect_durable("(E7) a participant's abort is durable before it answers Abort", &sent);
     let sent = solo.receive(COORDINATOR, Message::VoteReq);
     expect_sent("(E7) a participant that has aborted votes No", &sent, &[(COORDINATOR, Message::No)]);
+
+    // A participant that would vote No is asked by both peers before it receives VoteReq.
+    let mut solo = participant(Vote::No);
+    for peer in [P[2], P[1]] {
+        let sent = solo.receive(peer, Message::DecisionReq);
+        expect_sent("every DecisionReq is answered to the peer that sent it", &sent, &[(peer, ABORT)]);
+    }
+    expect_decisions("a participant outputs its decision once", &mut solo, &[Decision::Abort]);
+    expect_no_timers("a participant that has aborted cancels its timers", &solo);
 }
 
 /// A coordinator that restarts without a commit record aborts, and does not request votes again.
@@ -352,16 +506,21 @@ fn part_e_a_coordinator_presumes_abort() {
             &[(P[0], ABORT)],
         );
     }
+
+    let rule = "(E8) votes that arrive after a restart cannot commit the transaction";
+    for from in P {
+        expect_sent(rule, &solo.receive(from, Message::Yes), &[(from, ABORT)]);
+    }
+    expect_decisions(rule, &mut solo, &[]);
+
+    solo.crash_and_restart(DiskOutcome::Keep);
+    expect_decisions("(AC2) a second restart presumes abort again", &mut solo, &[Decision::Abort]);
 }
 
 /// A commit survives a crash, and is retransmitted until every participant has acknowledged it.
 #[test]
 fn part_e_a_coordinator_remembers_its_commit() {
-    let (mut solo, _) = coordinator();
-    for from in P.iter() {
-        let _ = solo.receive(*from, Message::Yes);
-    }
-    solo.take_outputs();
+    let mut solo = committed();
     solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_decisions("(AC2) a commit survives a crash, and is output again", &mut solo, &[Decision::Commit]);
     expect_sent(
@@ -369,7 +528,9 @@ fn part_e_a_coordinator_remembers_its_commit() {
         &solo.receive(P[0], Message::DecisionReq),
         &[(P[0], COMMIT)],
     );
-    let (_, sent) = fire_timer("a restarted coordinator resumes retransmitting its commit", &mut solo);
+    let rule = "a restarted coordinator resumes retransmitting its commit";
+    expect_timer_within(rule, &solo, Timer::Resend, pace().resend);
+    let (_, sent) = fire_timer(rule, &mut solo);
     expect_sent("a restarted coordinator resends the commit to every participant", &sent, &to(&P, COMMIT));
     for from in P.iter() {
         let _ = solo.receive(*from, Message::Ack);
@@ -378,6 +539,8 @@ fn part_e_a_coordinator_remembers_its_commit() {
     // The `End` record does not have to be synced, so this crash keeps unsynced writes.
     solo.crash_and_restart(DiskOutcome::Keep);
     expect_no_timers("a coordinator that restarts with an End record retransmits nothing", &solo);
+    let rule = "a coordinator that restarts with an End record outputs its commit again";
+    expect_decisions(rule, &mut solo, &[Decision::Commit]);
     expect_sent(
         "(AC2) a coordinator still answers with its commit after the End record",
         &solo.receive(P[0], Message::DecisionReq),
@@ -391,7 +554,9 @@ fn part_e_a_participant_remembers_its_vote() {
     let mut solo = prepared();
     solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_decisions("(E6) a participant that restarts in doubt decides nothing", &mut solo, &[]);
-    let (timer, sent) = fire_timer("a participant that restarts in doubt asks for the decision", &mut solo);
+    let rule = "a participant that restarts in doubt asks for the decision";
+    expect_timer_within(rule, &solo, Timer::Ask, pace().ask);
+    let (timer, sent) = fire_timer(rule, &mut solo);
     expect_with(
         "a participant that has voted Yes is still in doubt after a crash",
         Timer::Ask,
@@ -403,6 +568,13 @@ fn part_e_a_participant_remembers_its_vote() {
         &sent,
         &to(&[COORDINATOR, P[1], P[2]], Message::DecisionReq),
     );
+    let sent = solo.receive(COORDINATOR, Message::VoteReq);
+    expect_sent(
+        "(E7) a participant that restarts in doubt repeats its Yes",
+        &sent,
+        &[(COORDINATOR, Message::Yes)],
+    );
+
     let sent = solo.receive(P[1], COMMIT);
     expect_sent(
         "a commit learned from a peer is acknowledged to the coordinator",
@@ -415,6 +587,17 @@ fn part_e_a_participant_remembers_its_vote() {
         &mut solo,
         &[Decision::Commit; 2],
     );
+
+    expect_no_timers("a participant that restarts with a decision sets no timer", &solo);
+    let sent = solo.receive(P[2], Message::DecisionReq);
+    expect_sent("a restarted participant answers a DecisionReq with its commit", &sent, &[(P[2], COMMIT)]);
+    let sent = solo.receive(COORDINATOR, COMMIT);
+    expect_sent(
+        "a restarted participant acknowledges a repeated Commit",
+        &sent,
+        &[(COORDINATOR, Message::Ack)],
+    );
+    expect_decisions("a participant outputs its decision once per start", &mut solo, &[]);
 }
 
 /// AC4: without failures, 1 to 7 participants commit within 3 message delays, using 4 messages each, for 100 seeds.
@@ -509,6 +692,8 @@ fn part_e_says_nothing_that_a_crash_can_take_back() {
 /// AC1 to AC3 and E6 to E8 hold in every schedule with 2 participants and 2 crashes.
 #[test]
 fn part_e_no_schedule_of_two_participants_and_two_crashes_breaks_a_condition() {
+    expect_duplicates_are_not_logged();
+
     for votes in [[Vote::Yes, Vote::Yes], [Vote::Yes, Vote::No]] {
         let roles = Roles::voting(&votes);
         let bounds = Bounds { crashes: 2, ..roles.bounds() };
@@ -528,6 +713,8 @@ fn seen_by(trace: &Trace, node: &str) -> Vec<String> {
 /// abort. The runs are indistinguishable to each participant, so no decision would be correct in both.
 #[test]
 fn part_e_two_phase_commit_blocks() {
+    expect_duplicates_are_not_logged();
+
     let roles = Roles::voting(&[Vote::Yes; 2]);
     let participants = roles.participants();
     let found = [Decision::Commit, Decision::Abort].map(|decision| {

@@ -44,7 +44,7 @@ impl VectorClock {
     /// Counts the receipt of a message with timestamp `sent` at `me`, the owner of this clock.
     ///
     /// Afterward, the clock covers every event that it or `sent` covered before, plus the receive event
-    /// itself, which is one more event at `me`.
+    /// itself, which is one more event at `me`. The entry for `me` in `sent` never exceeds this clock's own.
     pub fn receive(&mut self, me: NodeId, sent: &VectorClock) {
         // solution: begin — Part C: update a vector clock on receipt
         for (known, theirs) in self.known.iter_mut().zip(&sent.known) {

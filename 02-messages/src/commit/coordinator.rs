@@ -1,7 +1,8 @@
 //! The coordinator of two-phase commit with presumed abort (Bernstein, Hadzilacos and Goodman §7.4).
 //!
 //! The transaction is committed if and only if the coordinator's log contains a commit record. Messages to
-//! several participants are sent in the order of `participants`.
+//! several participants are sent in the order of `participants`. A duplicate of a message that the
+//! coordinator has already handled adds nothing to the log.
 
 use super::message::{Decision, Entry, Message, Output, Pace, Timer};
 use super::node::Ctx;
@@ -74,6 +75,7 @@ impl Coordinator {
     }
 
     /// Handles a No vote by aborting. A No that arrives after the decision has no effect and gets no reply.
+    /// That includes a No after a commit, although no correct participant sends one.
     pub fn no(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: handle a No
         if matches!(self.phase, Phase::Voting { .. }) {
@@ -122,6 +124,8 @@ impl Coordinator {
     }
 
     /// Sends the decision to `from`, a participant in doubt. Sends nothing if there is no decision yet.
+    ///
+    /// The reply may be lost, so it does not count as an acknowledgment by `from`.
     pub fn answer(&mut self, from: NodeId, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: answer a participant in doubt
         if let Some(decision) = self.decision() {
@@ -133,7 +137,7 @@ impl Coordinator {
     /// Handles an acknowledgment of the commit, without replying. Repeated acknowledgments count once.
     ///
     /// Once every participant has acknowledged, appends [`Entry::End`], which needs no sync, and leaves no
-    /// timer set.
+    /// timer set. A duplicate that arrives after that must not append `End` again.
     pub fn ack(&mut self, from: NodeId, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: count an acknowledgement
         let Phase::Committed { acks } = &mut self.phase else { return };
@@ -148,7 +152,8 @@ impl Coordinator {
     /// Handles the `Resend` timer by retransmitting to exactly those participants that have not answered:
     /// `VoteReq` while voting, and the decision after a commit.
     ///
-    /// Sets the timer again as long as an answer is missing. Does nothing after an abort.
+    /// Sets the timer to `timeouts.resend` again as long as an answer is missing, and leaves the `GiveUp`
+    /// timer running. Does nothing after an abort.
     pub fn resend(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: retransmit to participants that have not answered
         let (message, answered) = match &self.phase {
@@ -169,8 +174,8 @@ impl Coordinator {
     /// votes again.
     ///
     /// Without a commit record, the transaction is aborted. With a commit record but no [`Entry::End`], all
-    /// acknowledgments count as missing, and the `Resend` timer is set. With `End`, the transaction is
-    /// committed and no timer is set.
+    /// acknowledgments count as missing, and the `Resend` timer is set to at most `timeouts.resend`. With
+    /// `End`, the transaction is committed and no timer is set.
     fn recover(&mut self, log: &[Entry], ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: recover the coordinator from its log
         if log.contains(&Entry::End) {

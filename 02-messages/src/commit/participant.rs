@@ -49,10 +49,10 @@ impl Participant {
     /// Handles a `VoteReq`, which may be a retransmission, by sending a vote to the coordinator.
     ///
     /// - Before a first Yes is sent, [`Entry::Yes`] must be synced to the log. The participant is then
-    ///   prepared, and the `Ask` timer replaces the `GiveUp` timer.
+    ///   prepared, and the `Ask` timer, set to `timeouts.ask`, replaces the `GiveUp` timer.
     /// - Before a first No is sent, the participant decides to abort.
     /// - A prepared participant repeats its Yes. A participant that has aborted answers No, regardless of
-    ///   `vote`. A participant that has committed need not answer.
+    ///   `vote`. A participant that has committed need not answer, and must not answer No.
     pub fn vote_req(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: vote
         match (self.state, self.vote) {
@@ -146,8 +146,8 @@ impl Participant {
 
     /// Restores the state from the last log `entry` after a crash.
     ///
-    /// A logged decision is output again. After a logged Yes, the participant is in doubt and sets the `Ask`
-    /// timer, because timers do not survive a crash.
+    /// A logged decision is output again, and no timer is set. After a logged Yes, the participant is in
+    /// doubt and sets the `Ask` timer to at most `timeouts.ask`, because timers do not survive a crash.
     fn recover(&mut self, entry: Entry, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: recover a participant from its log
         if let Entry::Decided(decision) = entry {

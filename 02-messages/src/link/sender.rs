@@ -70,7 +70,8 @@ impl Sender {
     /// Sends new segments from `next_fragment`, in order, until the window is full or no data is left. Each
     /// one stays in `outstanding` until it is cumulatively acknowledged.
     ///
-    /// If this sends a segment into an empty window, it sets [`Timer::Resend`] to the current timeout.
+    /// If this sends a segment into an empty window, it sets [`Timer::Resend`] to the current timeout. If
+    /// it sends nothing, it sets no timer.
     fn fill_window(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: send new segments while the window has room
         while (self.outstanding.len() as u32) < self.settings.window {
@@ -111,7 +112,8 @@ impl Sender {
     ///
     /// If `of` is in flight, it is never retransmitted again, even if the window does not move. If `next`
     /// covers at least one segment in flight, the window slides to `next` and is refilled, and the timeout
-    /// returns to `settings.resend`. The timer then restarts, or is canceled if nothing is in flight.
+    /// returns to `settings.resend`. The timer then restarts, or is canceled if nothing is in flight. If the
+    /// window does not move, the timeout stays the same and the timer keeps running.
     ///
     /// A stale acknowledgment, or one for segments that were never sent, changes no state and sends nothing.
     pub fn acknowledged(&mut self, of: u32, next: u32, ctx: &mut Ctx<'_>) {

@@ -197,9 +197,11 @@ impl Broker {
     /// Handles the lease service's decision that `leader` leads in the epoch `by`, with `left` remaining on
     /// its lease. A decision that `leaders` does not accept is stale and has no effect.
     ///
-    /// If another broker leads, this one steps down, and subscribes to it immediately if the epoch is new. It
-    /// sets [`Timer::Campaign`] to `left`, but at least `pace.look`. If this broker is the leader, it takes
-    /// over (`lead`), unless it already leads in that epoch.
+    /// If another broker leads, this one steps down (`step_down`), and subscribes to it immediately if the
+    /// epoch is new. It sets [`Timer::Campaign`] to `left`, but at least `pace.look`.
+    ///
+    /// If this broker is the leader, it takes over (`lead`), unless it already leads in that epoch. It keeps
+    /// the timer that `campaign` has set, so that it renews the lease before it expires.
     fn handle_lease(&mut self, by: Epoch, leader: NodeId, left: Duration, ctx: &mut Ctx<'_>) {
         // solution: begin — Part D: handle the lease service's decision
         let is_new = by.epoch > self.leaders.epoch(by.group);
@@ -237,7 +239,7 @@ impl Broker {
         // solution: end
     }
 
-    /// Turns this broker into a backup.
+    /// Turns this broker into a backup, which neither decides ownership nor subscribes to publishers.
     fn step_down(&mut self) {
         self.leads = None;
         self.reader.decides = false;
@@ -293,7 +295,7 @@ impl Broker {
     /// |---|---|---|
     /// | `Subscribe` | this broker leads | it is answered by `subscribe` |
     /// | `History`, `Sample` | `accepts` the sender | the reader processes it, and `forward` the result |
-    /// | `Replica` | `accepts` the sender | the source remembers the subscriber |
+    /// | `Replica` | `accepts` the sender | the source remembers the subscriber, or renews its lease |
     pub fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
         match message {
             Message::Sample { by: Epoch::PUBLISHER, .. } if self.leads.is_some() => {
@@ -332,7 +334,9 @@ impl Broker {
     ///
     /// Only a leader accepts messages from publishers ([`Epoch::PUBLISHER`]). A broker's message is accepted
     /// if `leaders` accepts its epoch and the sender is not this broker. Such a message proves that another
-    /// broker leads, so this one steps down without waiting for the lease service.
+    /// broker leads, so this one steps down (`step_down`) without waiting for the lease service.
+    ///
+    /// A message from this broker itself is rejected. It does not matter whether `leaders` records its epoch.
     fn accepts(&mut self, by: Epoch, from: NodeId, ctx: &mut Ctx<'_>) -> bool {
         // solution: begin — Part D: filter messages by their sender
         if by == Epoch::PUBLISHER {

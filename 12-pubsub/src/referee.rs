@@ -48,7 +48,8 @@ impl Referee {
     /// Grants or renews the leadership lease of `group` for the broker `node`, and returns the current leader
     /// and epoch. `holding` is the epoch in which `node` believes it leads.
     ///
-    /// - The current leader renews its lease by passing the current epoch, which then stays the same.
+    /// - The current leader renews its lease by passing the current epoch, which then stays the same. It
+    ///   may do so after the lease has expired, unless another broker has been granted it.
     /// - A leader that has restarted, and so passes no epoch or another one, is granted a new lease at once.
     /// - Any other broker is granted the lease only once it has expired, that is, from the instant `until`
     ///   on. An earlier request changes nothing.

@@ -19,6 +19,7 @@ use simnet::random::Purpose;
 use simnet::rule::{expect, expect_that};
 use simnet::sim::Run;
 use simnet::solo::Sent;
+use simnet::trace::Name;
 use simnet::{
     Campaign, Cluster, DiskOutcome, Fault, NodeId, Plan, Random, RandomSource, Sim, Solo, Time, Trial,
     this_test,
@@ -76,6 +77,8 @@ fn part_a_key_equal_to_an_id_belongs_to_that_node() {
     expect_route(rule, &[], &[6, 7, 8], node.process().route(Id::new(600)));
     let rule = "n6 (ID 600) precedes key 601, so it is a next hop in the route of n5, and not a replica";
     expect_route(rule, &[at(6)], &[7, 8], node.process().route(Id::new(601)));
+    let rule = "every successor lies between n5 and its own ID, a full circle away";
+    expect_route(rule, &contacts(&[6, 7, 8]), &[], node.process().route(Id::new(500)));
     let node = Node::settled(at(5), at(4), contacts(&[6, 1, 2]), settings(3));
     let rule = "the replicas keep the order of the successor list, which may wrap around 0";
     expect_route(rule, &[], &[6, 1, 2], node.route(Id::new(550)));
@@ -99,7 +102,11 @@ fn part_a_earlier_life_of_a_node_is_outside_the_ring() {
     let answer = request(&mut client(), 0, Question::Neighbours);
     expect("a node that is not a member rejects every request", Some(Answer::Outside), answer);
     for (mut node, life) in [(member, 1), (client(), 0)] {
-        request(&mut node, life, Question::Keep(vec![item(1)]));
+        let key = item(1).key;
+        for question in [Question::Way(key), Question::Fetch(key), Question::Keep(vec![item(1)])] {
+            let rule = format!("a non-member or another incarnation also rejects the request {question:?}");
+            expect(rule, Some(Answer::Outside), request(&mut node, life, question));
+        }
         let rule = "a node does not execute a Keep request that it rejects";
         expect_labeled(rule, "stored records:", 0, node.process().records().len());
     }
@@ -124,6 +131,12 @@ fn part_a_stabilization_refreshes_the_list_and_notifies_the_successor() {
     let rule = "a closer node that has replied becomes the first successor, followed by its own list";
     expect_successors(rule, &[6, 7, 8], &node);
     expect_message("a node notifies its new first successor", "Notify", 6, &sent);
+
+    // All successors of n5 have failed, so it is its own successor, and answers its own request.
+    let mut alone = member(4, contacts(&[5]), without_timeouts(3));
+    let sent = stabilize(&mut alone, neighbors_reply(Some(at(4)), &[5]));
+    let rule = "a node that is its own successor queries its predecessor, because every other node is closer";
+    expect_message(rule, "Ask", 4, &sent);
 }
 
 #[test]
@@ -218,12 +231,18 @@ fn part_a_each_keeper_is_asked_for_the_records() {
         false,
         client.process().is_finding(key),
     );
+
+    let sent = look_up(&mut client, Message::Get(key));
+    for replica in [6, 7, 8] {
+        reply(&mut client, &sent, replica, Answer::Outside);
+    }
+    expect_bool("a search ends if all its replicas fail", states, false, client.process().is_finding(key));
 }
 
 #[test]
 fn part_a_newest_record_among_the_keepers_is_found() {
     let old = Item { lives: Duration::from_secs(7_200), ..record(1) };
-    let ending = Item { lives: Duration::from_secs(1), ..record(2) };
+    let ending = Item { value: "before the renewal".to_string(), lives: Duration::from_secs(1), ..record(2) };
     let new = record(2);
     let other = Item { name: "other".to_string(), ..record(1) };
     let found = |answers: [Answer; 3]| {
@@ -252,7 +271,11 @@ fn part_a_newest_record_among_the_keepers_is_found() {
     let both = Answer::Records(vec![old.clone(), other.clone()]);
     let newer = Answer::Records(vec![new.clone()]);
     let rule = "a Get returns the newest record of each name, although the last replica fails";
-    expect(rule, only(&[&new, &other]), found([both, newer.clone(), Answer::Outside]));
+    expect(rule, only(&[&new, &other]), found([both.clone(), newer.clone(), Answer::Outside]));
+    let empty = Answer::Records(Vec::new());
+    let rule =
+        "a Get uses the records that follow an outdated one in a reply, and an empty reply removes none";
+    expect(rule, only(&[&new, &other]), found([newer.clone(), both, empty]));
     let rule = "a Get needs only one reply";
     expect(rule, only(&[&new]), found([Answer::Outside, newer, Answer::Outside]));
 }
@@ -319,9 +342,44 @@ fn part_a_record_is_stored_when_all_keepers_have_it() {
         reply(&mut client, &sent, replica, kept());
     }
     let rule = "a Put does not wait for the pending requests of another search";
-    expect_labeled(rule, "outputs", vec![stored], client.take_outputs());
+    expect_labeled(rule, "outputs", vec![stored.clone()], client.take_outputs());
     let states = ["the Get is still in `searches`", "the Get has been removed"];
     expect_bool("the end of one search does not end another", states, true, client.process().is_finding(key));
+
+    // The first hop, n3, is dead, but n2 then returns a complete route.
+    let sent = client.receive(APPLICATION, put());
+    let sent = reply(&mut client, &sent, 3, gone());
+    let sent = reply(&mut client, &sent, 2, route_reply(&[], &[6, 7, 8]));
+    for replica in [6, 7, 8] {
+        reply(&mut client, &sent, replica, kept());
+    }
+    let rule = "only a gap in the last route of its lookup makes a Put fail";
+    expect_labeled(rule, "outputs", vec![stored], client.take_outputs());
+}
+
+#[test]
+fn part_a_node_of_a_small_ring_is_its_own_replica() {
+    // Only n5 and n6 are left, although L is 3.
+    let mut node = member(6, contacts(&[6, 5]), without_timeouts(3));
+    node.take_outputs();
+    let Item { key, name, .. } = record(1);
+
+    let rule = "a route lists the node itself as a replica if the successor list ends with it";
+    expect_route(rule, &[], &[6, 5], node.process().route(key));
+    expect_route(rule, &[at(6)], &[5], node.process().route(Id::new(450)));
+
+    let sent = node.receive(APPLICATION, Message::Put(record(1)));
+    let rule = "a Put sends its record to every replica, including the node itself";
+    expect_copies(rule, &[(5, vec![550]), (6, vec![550])], &sent);
+
+    for replica in [6, 5] {
+        reply(&mut node, &sent, replica, Answer::Kept);
+    }
+    let rule = "a Put succeeds once all replicas have acknowledged it, also if they are fewer than L";
+    expect_labeled(rule, "outputs", vec![Output::Stored { key, name }], node.take_outputs());
+
+    let sent = node.receive(APPLICATION, Message::Get(key));
+    expect_receivers("a Get fetches from every replica, including the node itself", "Fetch", &[5, 6], &sent);
 }
 
 /// Returns the contact of the node with this number, with an incarnation as in its replies.
@@ -451,6 +509,7 @@ fn part_a_restarted_node_does_not_follow_its_earlier_life() {
         expect_member(rule, true, &after(&keepers));
         expect_successors(rule, &[6, 7], &after(&keepers));
     }
+    expect_successors("one remaining successor is enough to join", &[6], &after(&[5, 6]));
     let rule = "a restarted n5 does not join if the list contains only its earlier incarnation";
     expect_member(rule, false, &after(&[5]));
 
@@ -714,6 +773,8 @@ fn part_a_dead_successor_is_replaced() {
         expect_successors("only the dead first successor is removed from the list", rest, &node);
         expect_message("the next successor is asked immediately", "Ask", rest[0], &sent);
     }
+    reply(&mut node, &sent, 8, Answer::Outside);
+    expect_successors("the last successor is removed too, which leaves a ring of one", &[5], &node);
 
     let settings = settings(2);
     Campaign::new(this_test!()).seeds(100).reaching(&[situation::DEAD_SUCCESSOR]).run(|trial| {
@@ -793,6 +854,24 @@ fn part_a_newest_record_of_a_node_is_kept() {
     }
     let rule = "a Fetch returns the record of each name under its key, and none of another key";
     expect(rule, Some(Answer::Records(vec![copy(2, 10), other_name])), answer);
+    let answer = request(&mut replica, 0, Question::Fetch(item(3).key));
+    expect(
+        "a Fetch of a key without records returns an empty list",
+        Some(Answer::Records(Vec::new())),
+        answer,
+    );
+
+    // A leader renews its record every second, with the same version and TTL, but another value.
+    let mut replica = member_n5();
+    for value in ["load 10", "load 90", "", "load 20"] {
+        let renewal = Item { value: value.to_string(), ..item(1) };
+        replica.advance(Duration::from_secs(1));
+        keep(&mut replica, vec![renewal.clone()]);
+
+        let answer = request(&mut replica, 0, Question::Fetch(renewal.key));
+        let rule = "a renewal with the same version replaces both the expiry time and the value";
+        expect(rule, Some(Answer::Records(vec![renewal])), answer);
+    }
 }
 
 #[test]
@@ -815,7 +894,7 @@ fn part_a_records_expire_by_the_monotonic_clock() {
     let lasting = |key, seconds| Item { key: Id::new(key), lives: Duration::from_secs(seconds), ..item(1) };
     let mut node = member_n5().with_jumping_clock();
     node.advance(Duration::from_secs(10));
-    keep(&mut node, vec![lasting(410, 60), lasting(420, 20)]);
+    keep(&mut node, vec![lasting(405, 20), lasting(410, 60), lasting(420, 20)]);
     node.advance(Duration::from_secs(25));
     let rule = "a TTL of 60 s has 35 s left after 25 s on ctx.steady(), although ctx.now() has jumped";
     let answer = request(&mut node, 0, Question::Fetch(Id::new(410)));
@@ -840,6 +919,13 @@ fn part_a_heir_of_a_dead_node_gives_copies_once() {
     let sent = node.receive(NodeId(3), Message::Notify { me: at(3) });
     expect_copies("each neighbor is sent its copies only once", &[], &sent);
 
+    let mut node = member_n5();
+    keep(&mut node, records([350, 500]));
+    let sent = node.receive(NodeId(3), Message::Notify { me: at(3) });
+    let sent = reply(&mut node, &sent, 4, Answer::Outside);
+    let rule = "n6 and n7 get the keys that n5 owns, including its own ID, although n3 needs no copy";
+    expect_copies(rule, &[(6, vec![350, 500]), (7, vec![350, 500])], &sent);
+
     let mut node = member(7, contacts(&[6, 7, 5]), without_timeouts(3));
     keep(&mut node, records([450, 550, 650]));
     let sent = node.receive(NodeId(6), Message::Notify { me: at(6) });
@@ -863,7 +949,10 @@ fn part_a_new_neighbor_gets_every_batch_of_copies() {
     let sent = reply(&mut node, &sent, 9, Answer::Outside);
     expect_copies("copies that were not acknowledged are sent again", &[(9, owned.clone())], &sent);
     let sent = stabilize(&mut node, neighbors_reply(Some(at(5)), &[7, 8]));
-    expect_copies("n7 becomes a neighbor again, and counts as new", &[(7, owned)], &sent);
+    expect_copies("n7 becomes a neighbor again, and counts as new", &[(7, owned.clone())], &sent);
+    let restarted = Answer::Neighbours { predecessor: Some(at(5)), successors: vec![running(7), at(8)] };
+    let sent = stabilize(&mut node, restarted);
+    expect_copies("a new incarnation of n7 has lost its records, and counts as new", &[(7, owned)], &sent);
 
     let joined = Contact { id: Id::new(450), ..at(11) };
     let mut sent = node.receive(joined.node, Message::Notify { me: joined });
@@ -1025,4 +1114,34 @@ fn storm(trial: &Trial) -> Sim<Node> {
 fn part_a_any_storm_leaves_one_ring() {
     let situations = [situation::DEAD_SUCCESSOR, situation::BESIDE_THE_DEAD, situation::RETURNED];
     Campaign::new(this_test!()).seeds(1_000).reaching(&situations).firing(&["crash", "clock"]).run(storm);
+}
+
+/// Simulates a ring of six nodes that a partition splits in two, for so long that each side forms its own ring.
+fn partition_storm(trial: &Trial) -> Sim<Node> {
+    const FOUNDERS: u32 = 6;
+    // Nodes look for a second ring at random initial members, so the limit is far above the usual time.
+    const MERGE_PERIODS: u32 = 500;
+    let random = &mut Random::new(trial.seed, Purpose::Swarm);
+    let settings = settings(3);
+    let (cluster, _) = cluster(FOUNDERS, &[], settings);
+
+    let mut nodes: Vec<Name> = (0..FOUNDERS).map(|node| format!("n{node}").into()).collect();
+    random.shuffle(&mut nodes);
+    let smaller_side = 1 + random.below(u64::from(FOUNDERS / 2)) as usize;
+    let sides = vec![nodes[..smaller_side].to_vec(), nodes[smaller_side..].to_vec()];
+    let start = random.duration(settings.period * 2..settings.period * 10);
+    let length = random.duration(settings.period * 15..settings.period * 25);
+    let plan = Plan::new().during(start, length, Fault::Partition { sides });
+
+    let mut sim = run(trial, &cluster, FOUNDERS as usize).with_plan(&plan);
+    sim.run_for(start + length);
+
+    let rule = format!("within {MERGE_PERIODS} periods after a partition ends, its rings merge into one");
+    rules::must_stabilize(&mut sim, &rule, periods(MERGE_PERIODS, settings));
+    sim
+}
+
+#[test]
+fn part_a_rings_merge_after_a_partition() {
+    Campaign::new(this_test!()).seeds(100).firing(&["partition"]).run(partition_storm);
 }

@@ -18,6 +18,7 @@ use pubsub::rules::{reader, situation};
 use pubsub::search::Search;
 use pubsub::setup::{self, deliveries, run_with_faults, storm_of};
 use pubsub::source::Source;
+use pubsub::subscriber::Subscriber;
 use script::{
     OFFER, Stream, at_ms, effects_of, expect_only, expect_wants, finds, from_publisher, ms, records, sample,
     sent_by,
@@ -281,6 +282,11 @@ fn part_b_newcomer_gets_as_many_earlier_samples_as_it_wants() {
         let rule = "a new reader that gets no samples starts at next, after the shadowed samples 6 to 8";
         expect_as(rule, (9, vec![], 9), new_reader(0, reliability), describe_reply);
     }
+
+    log.keep(9, sample(9, 5).value);
+    let reply = answer_from(&log, None, &Request { history: 2, ..OFFER.as_it_is() });
+    let rule = "the latest 2 of the retained samples 4, 5 and 9 are 5 and 9";
+    expect_as(rule, (5, vec![5, 9], 10), reply, describe_reply);
 }
 
 #[test]
@@ -353,6 +359,14 @@ fn part_b_reader_gets_what_it_lacks() {
     let rule =
         "a best-effort reader continues after the last sample, 5, so that the shadowed 6 to 8 are not missed";
     expect_as(rule, (6, vec![], 9), reply, describe_reply);
+
+    log.keep(9, sample(9, 5).value);
+    for next in [7, 9] {
+        let reply = answer_from(&log, Some(Place { session: 1, next }), &OFFER.as_it_is());
+        let rule =
+            format!("a reliable reader at sample {next} gets only 9 of the retained samples 4, 5 and 9");
+        expect_as(rule, (next, vec![9], 10), reply, describe_reply);
+    }
 }
 
 #[test]
@@ -515,6 +529,7 @@ fn part_b_answer_tells_all_about_earlier_samples() {
     expect_times("a new sample in a reply renews the deadline", Some(20), 20, &reader, PUBLISHER);
     expect_brought("a late reply reports nothing", &[], false, reader.history(LIGHT.reply(4..5), at_ms(30)));
     expect_counters("a late reply does not move the position back", [2, 0, 0, 6], &reader);
+    expect_times("a late reply renews the lease too", Some(20), 30, &reader, PUBLISHER);
     let samples = vec![sample(6, 5), sample(8, 7)];
     let brought = reader.history(History { samples, ..LIGHT.reply(6..12) }, at_ms(40));
     expect_brought(
@@ -527,6 +542,21 @@ fn part_b_answer_tells_all_about_earlier_samples() {
     let brought = Reader::new(true, false).history(History { next: 8, ..LIGHT.welcome(4..5) }, Time::ZERO);
     let news = [News::Welcome, heard(4), News::Shadowed { next: 8, count: 3 }];
     expect_brought("the first welcome is authoritative: 5 to 7 were shadowed", &news, false, brought);
+
+    // Two replies without samples show that 4 and 6 were missed, and 5 and 7 shadowed.
+    let mut reader = reader_at_4(false);
+    for first in [5, 7] {
+        let next = first + 1;
+        let brought = reader.history(History { next, ..LIGHT.reply(first..first) }, Time::ZERO);
+        let news = [News::Missed { next: first, count: 1 }, News::Shadowed { next, count: 1 }];
+        expect_brought(
+            "a reply without samples reports its ranges, also of one number",
+            &news,
+            false,
+            brought,
+        );
+    }
+    expect_counters("the ranges of successive replies add up", [0, 2, 2, 8], &reader);
 }
 
 #[test]
@@ -792,6 +822,32 @@ fn part_b_subscriber_hears_its_own_topic_and_reports_a_refusal_once() {
     expect_times("a sample's arrival is measured with ctx.steady()", Some(10), 10, reader, PUBLISHER);
 }
 
+#[test]
+fn part_b_refusals_from_a_broker_count_per_publisher() {
+    let behind_broker = true;
+    let mut subscriber = Subscriber::new("light".into(), OFFER.as_it_is(), behind_broker, roles().pace());
+    let me = NodeId(0);
+    let policy = Policy::History;
+
+    // Broker 30 refuses for two publishers, and its successor 31 repeats the first refusal.
+    let mut outputs = Vec::new();
+    for (broker, publisher) in [(30, 7), (30, 8), (31, 7)] {
+        let refusal = Message::Refused { publisher: NodeId(publisher), subscriber: me, policy };
+        let effects = effects_of(Time::ZERO, &mut Contents::default(), |ctx| {
+            subscriber.receive(NodeId(broker), refusal, ctx);
+        });
+        for effect in effects {
+            if let Effect::Output(output) = effect {
+                outputs.push(output);
+            }
+        }
+    }
+
+    let expected = [7, 8].map(|node| Output::Refused { publisher: NodeId(node), subscriber: me, policy });
+    let rule = "a subscriber reports one refusal per publisher, whichever node sends it";
+    expect_labeled(rule, "outputs", expected.to_vec(), outputs);
+}
+
 /// Returns a source as a broker has it, with samples 1 to 5 of each of five publishers. Node 12 publishes
 /// `wind` and the others `light`. Node 11 retains one sample, and node 13 is exclusive.
 fn source_with_five_logs() -> Source {
@@ -828,6 +884,13 @@ fn part_b_subscription_gets_one_reply_for_each_log_of_its_topic() {
     refused.sort();
     let expected = vec![(NodeId(11), Policy::History), (NodeId(13), Policy::Ownership)];
     expect("subscribe returns every incompatible publisher with its policy", expected, refused);
+
+    let sent = sent_by(Time::ZERO, |ctx| {
+        source.subscribe(NodeId(20), LIGHT.wants(2), &places, EPOCH_2, ctx);
+    });
+    let rule = "a repeated subscription gets the same replies, because the first ones may have been lost";
+    expect_only(rule, "History", &replies, &sent);
+    expect_only(rule, "Refused", &refusals, &sent);
 }
 
 #[test]
@@ -867,6 +930,11 @@ fn part_b_sample_goes_to_the_readers_that_fit() {
         retained,
         describe_reply,
     );
+
+    let mut source = source_with_five_logs();
+    sent_by(Time::ZERO, |ctx| source.pass_on(PUBLISHER, 6, 106, EPOCH_2, ctx));
+    let retained = answer_from(&source.logs[&PUBLISHER], None, &OFFER.as_it_is());
+    expect_as("a sample without readers is appended too", (4, vec![4, 5, 6], 7), retained, describe_reply);
 }
 
 #[test]
@@ -896,6 +964,8 @@ fn part_b_publisher_is_asked_while_it_has_a_record_or_speaks() {
     expect_sent(rule, "Subscribe", &[0], &renew_after(200));
     let rule = "a publisher without a record is dropped once it has been silent for longer than its lease";
     expect_sent(rule, "Subscribe", &[], &renew_after(100));
+    let rule = "a dropped publisher is subscribed to again when its record returns";
+    expect_sent(rule, "Subscribe", &[0], &subscriber.finds_publishers(&[0]));
 }
 
 #[test]
@@ -949,6 +1019,10 @@ fn part_b_question_names_the_first_missing_sample() {
     let rule = "a gap causes a Subscribe once the retry interval of 20 ms has passed on ctx.steady()";
     expect_only(rule, "Subscribe", &renewals[..1], &gap_after(15));
     expect_sent("each Subscribe restarts the retry interval", "Subscribe", &[], &gap_after(10));
+
+    let sent = from_publisher(&mut subscriber, second.reply(3..4));
+    let rule = "a History that sets lacks causes a Subscribe too, although it has no news";
+    expect_only(rule, "Subscribe", &renewals[1..], &sent);
 }
 
 #[test]

@@ -116,6 +116,11 @@ fn part_c_equals_are_settled_alike_everywhere() {
     let rule = "node 1 takes the topic from the equally strong node 2, and loses it only at its deadline";
     let label = "delivery of the samples of nodes 2, 1, 2, 3 and 2:";
     expect_labeled(rule, label, [true, true, false, false, true], delivered);
+
+    let mut reader = ExclusiveTopic::new(&[(0, 0), (1, 0)]);
+    reader.delivers_sample(1, 0);
+    reader.delivers_sample(0, 0);
+    expect_owner("a publisher with the lowest strength, 0, can own a topic", Some(0), reader.owner(0));
 }
 
 #[test]
@@ -178,6 +183,8 @@ fn part_c_silent_owner_loses_the_topic_and_returns_with_its_next_sample() {
         true,
         reader.delivers_sample(2, 101),
     );
+    let voices = [("light".into(), NodeId(2))].into();
+    expect_labeled("a new owner replaces the old one in voices", "voices", voices, reader.0.voices.clone());
     expect_bool(
         "the stronger publisher reclaims the topic with its next sample",
         DELIVERY,
@@ -190,6 +197,13 @@ fn part_c_silent_owner_loses_the_topic_and_returns_with_its_next_sample() {
         false,
         reader.delivers_sample(2, 151),
     );
+    for (node, expected) in [(1, (2, 0)), (2, (1, 2))] {
+        let incoming = &reader.0.publishers[&NodeId(node)];
+        let rule = format!("every sample of node {node} is counted as delivered or shadowed");
+        expect_as(rule, expected, (incoming.heard, incoming.shadowed), |(heard, shadowed)| {
+            format!("heard {heard}, shadowed {shadowed}")
+        });
+    }
 }
 
 #[test]
@@ -300,12 +314,17 @@ fn part_c_queue_yields_the_strongest_publisher_of_each_topic_first() {
     found("wind", &[(12, 3), (11, 3), (13, 3)]);
     // Node 6 has lost its record, and node 4 is new.
     found("light", &[(3, 7), (1, 2), (4, 7), (5, 9), (2, 7)]);
+    // The only publisher of rain loses its record while it is queued.
+    found("rain", &[(20, 3)]);
+    found("rain", &[]);
     let turns = (0..12).flat_map(|_| {
         let mut nodes = receivers("Subscribe", &sent_by(Time::ZERO, |ctx| search.next(&reader, ctx)));
         nodes.dedup();
         nodes
     });
-    let (light, wind): (Vec<u32>, Vec<u32>) = turns.partition(|node| *node < 10);
+    let (rain, others): (Vec<u32>, Vec<u32>) = turns.partition(|node| *node == 20);
+    expect_labeled("an empty reply for rain removes its queued publishers", "turns of nodes", vec![], rain);
+    let (light, wind): (Vec<u32>, Vec<u32>) = others.into_iter().partition(|node| *node < 10);
     let rule =
         "the latest reply for light replaces its queued publishers, ordered by strength and then by ID";
     expect_labeled(rule, "turns of nodes", vec![2, 3, 4, 1], light);

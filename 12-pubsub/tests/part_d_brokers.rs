@@ -105,6 +105,11 @@ fn part_d_each_leader_has_a_higher_epoch() {
     expect_leader(rule, (1, 5), ask(1, Some(4), 320));
     let rule = "group 2 has its own lease, which starts at epoch 1";
     expect_leader(rule, (3, 1), led(referee.ask(2, NodeId(3), Some(5), at_ms(330))));
+    let rule =
+        "b3 renews its expired lease at 500 ms in the same epoch, because no other broker has taken it";
+    expect_leader(rule, (3, 1), led(referee.ask(2, NodeId(3), Some(1), at_ms(500))));
+    let rule = "b4 is not granted the lease at 599 ms, because b3 renewed it at 500 ms";
+    expect_leader(rule, (3, 1), led(referee.ask(2, NodeId(4), None, at_ms(599))));
 }
 
 #[test]
@@ -274,6 +279,12 @@ fn part_d_broker_follows_only_current_lease_decisions() {
     let rule = "a broker takes over once in each epoch that it is granted, and not at a renewal";
     expect_labeled(rule, "outputs", takeovers, node.solo.take_outputs());
     let renewal = time_until(&node, &Timer::Campaign);
+    expect_that(
+        "a leader renews its lease before it expires",
+        "Timer::Campaign in less than 150 ms",
+        renewal.is_some_and(|left| left < ms(150)),
+        format_args!("time until Timer::Campaign: {renewal:?}"),
+    );
     decide(&mut node, 2, 1, 140);
     expect_leads("a leader ignores a stale decision for another broker", Some(3), &node);
     expect_timer("a stale decision does not postpone a leader's renewal", renewal, &node);
@@ -402,6 +413,16 @@ fn part_d_leader_serves_a_topic_while_somebody_wants_it() {
     expect_positions(rule, &[(10, 2)], &leader);
     let log = ["History to node 30: epoch 1, publisher 10, welcome, first 1, samples [1], next 2"];
     expect_only(rule, "History", &log, &subscribe(&mut leader, 30, Wants::All, &[]));
+
+    // The last subscriber stops renewing too, and its lease lasts for three renewals of the leader.
+    for _ in 0..3 {
+        leader.fire_timer(&Timer::Renew);
+    }
+    let sent = leader.fire_timer(&Timer::Renew);
+    let rule = "a leader without subscribers drops its last topic, and queries only for the brokers";
+    expect_only(rule, "Subscribe", &[], &sent);
+    expect_only(rule, "Find", &["Find brokers"], &sent);
+    expect_positions(rule, &[], &leader);
 }
 
 #[test]
@@ -442,6 +463,42 @@ fn part_d_leader_steps_down_when_it_hears_a_later_one() {
     );
 }
 
+/// Starts `b1` as a leader that has subscribed to the exclusive publisher 12, and has queued publisher 13.
+fn leader_with_a_queue() -> Harness {
+    let mut leader = leader();
+    finds(&mut leader, &[Stream::exclusive(12, "light", 9), Stream::exclusive(13, "light", 5)]);
+    leader
+}
+
+/// Panics if `node`, which `cause` has deposed, still decides ownership or contacts its queued publisher.
+#[track_caller]
+fn expect_stepped_down(cause: &str, node: &mut Harness) {
+    let rule = format!("a leader that is deposed by a {cause} stops deciding ownership (see step_down)");
+    expect_labeled(rule, "reader.decides", false, broker(node).reader().decides);
+    let rule =
+        format!("a leader that is deposed by a {cause} discards its queued publishers (see step_down)");
+    expect_sent(rule, "Subscribe", &[], &node.fire_timer(&Timer::Turn));
+}
+
+#[test]
+fn part_d_deposed_leader_discards_its_duties() {
+    let mut node = leader_with_a_queue();
+    node.receive_lease(2, epoch(2));
+    expect_stepped_down("lease decision", &mut node);
+
+    let welcome = Message::History { by: epoch(2), history: WIND.welcome(1..1) };
+    for message in [welcome, WIND.sample(epoch(2), 1), replica(2, 21, WIND.wants(3))] {
+        let mut node = leader_with_a_queue();
+        let name = simnet::Message::name(&message);
+        node.receive(2, message);
+        expect_stepped_down(name, &mut node);
+
+        node.receive_lease(1, epoch(3));
+        let rule = "a broker that leads for a second time decides ownership again";
+        expect_labeled(rule, "reader.decides", true, broker(&node).reader().decides);
+    }
+}
+
 #[test]
 fn part_d_backup_asks_for_what_it_lacks() {
     let mut backup = Harness::start(roles(), 2);
@@ -475,9 +532,12 @@ fn part_d_backup_asks_for_what_it_lacks() {
     let rule =
         "a restarted backup subscribes as soon as it gets a sample of a publisher that it does not know";
     expect_sent(rule, "Subscribe", &[1], &restarted.receive(1, LIGHT.sample(epoch(1), 3)));
-    restarted.receive(2, LIGHT.sample(epoch(2), 3));
-    let rule = "a restarted broker that is listed as the leader does not subscribe to itself";
-    expect_sent(rule, "Subscribe", &[], &restarted.fire_timer(&Timer::Renew));
+
+    // A message that b2 sent before its restart may make it list itself as the leader, or may be ignored.
+    let mut sent = restarted.receive(2, LIGHT.sample(epoch(2), 3));
+    sent.extend(restarted.fire_timer(&Timer::Renew));
+    sent.retain(|sent| sent.to == NodeId(2));
+    expect_sent("the restarted broker, node 2, does not subscribe to itself", "Subscribe", &[], &sent);
 }
 
 #[test]
@@ -559,8 +619,11 @@ fn part_d_takeover_restarts_deadlines_and_leases() {
     };
     from_leader(&mut node, weak.welcome(1..1));
     from_leader(&mut node, strong.welcome(1..2));
-    node.receive(1, replica(1, 21, strong.wants(1)));
+    for subscriber in [20, 21] {
+        node.receive(1, replica(1, subscriber, strong.wants(1)));
+    }
     renew(&mut node, 2);
+    // Only the subscription of node 20 is renewed.
     node.receive(1, replica(1, 20, strong.wants(1)));
     renew(&mut node, 2);
     node.solo.advance(ms(50));
@@ -606,13 +669,16 @@ fn part_d_leader_replicates_every_subscription() {
         expect_among(rule, &[&replicas[0], &replicas[1]], &sent);
         expect_sent("only backups are sent subscriptions", "Replica", &[30, 31], &sent);
     }
+    from_publisher(&mut leader, Stream::shared(12, "light").welcome(1..1));
     let refusals = [
+        "Refused to node 12: publisher 12, subscriber 23, DURABILITY",
+        "Refused to node 23: publisher 12, subscriber 23, DURABILITY",
         "Refused to node 10: publisher 10, subscriber 23, DURABILITY",
         "Refused to node 23: publisher 10, subscriber 23, DURABILITY",
     ];
     let sent = subscribe(&mut leader, 23, LIGHT.wants(4), &[]);
     expect_only(
-        "a leader sends a refusal to both the subscriber and the publisher",
+        "a leader sends a refusal to both the subscriber and each incompatible publisher",
         "Refused",
         &refusals,
         &sent,
@@ -645,9 +711,20 @@ fn part_d_broker_log_tells_lost_samples_from_shadowed_ones() {
     expect_only(rule, "Sample", &[&forwarded[2]], &sent);
     let rule = "after the loss of samples 8 and 9, a reply starts at sample 10";
     expect_reply(rule, "epoch 1, publisher 10, first 10, samples [10], next 11", &mut leader, 7);
-    from_publisher(&mut leader, Stream { session: 2, ..LIGHT }.welcome(1..2));
+    let sent = from_publisher(&mut leader, Stream { session: 2, ..LIGHT }.welcome(1..2));
     let reply = "epoch 1, publisher 10, session 2, welcome, first 1, samples [1], next 2";
+    let rule = "a leader also welcomes its readers to a new session of a known publisher";
+    expect_only(rule, "History", &[&format!("History to node 20: {reply}")], &sent);
     expect_reply("a new session replaces its publisher's log", reply, &mut leader, 11);
+
+    let strong = Stream::exclusive(12, "rain", 9);
+    let weak = Stream::exclusive(13, "rain", 5);
+    from_publisher(&mut leader, strong.welcome(1..2));
+    from_publisher(&mut leader, weak.welcome(1..1));
+    leader.receive(13, weak.sample(Epoch::PUBLISHER, 1));
+    let sent = subscribe(&mut leader, 22, weak.wants(1), &[strong.place(2), weak.place(1)]);
+    let rule = "a leader records that it has shadowed sample 1 of the weaker publisher 13";
+    expect_among(rule, &["History to node 22: epoch 1, publisher 13, first 1, samples [], next 2"], &sent);
 
     let mut backup = Harness::start(roles(), 2);
     from_leader(&mut backup, LIGHT.welcome(1..2));

@@ -126,6 +126,12 @@ fn part_e_load_at_the_threshold_does_not_swing() {
         vec![1, 2, 3],
         look(&[1_000; 20]),
     );
+    expect_labeled(
+        "a group is removed also while all ready groups are active",
+        label,
+        vec![3, 2],
+        look(&[0; 3]),
+    );
 
     // Each case starts with `active` groups, and lists that number after every measurement.
     let cases: [(&str, u32, &[u32], &[u32]); 9] = [
@@ -159,18 +165,23 @@ fn part_e_load_at_the_threshold_does_not_swing() {
 /// The node IDs of the leaders of groups 1 and 2.
 const FIRST: u32 = 4;
 const SECOND: u32 = 5;
+/// The node ID of the leader of group 3, in the tests that have one.
+const THIRD: u32 = 200;
 
 fn leader(group: u32, load: u32, active: u32) -> Entry {
     Entry::Leader { group, load, active }
 }
 
-/// Starts a subscriber whose topic moves to group 2 once two groups are active. Also returns the index of
-/// that topic, which serves as the node ID of its publisher.
+/// Starts a subscriber whose topic moves to group 2 once two or three groups are active. Also returns the
+/// index of that topic, which serves as the node ID of its publisher.
 fn migrating_subscriber() -> (Harness, u32) {
     // Any valid hash function assigns one of this many topics to group 2.
     let roles = Roles { topics: 64, subscribers: 64, ..roles() };
-    let index = (0..64).find(|index| group_of(&roles.topic(*index), 2) == 2);
-    let rule = "with two active groups, the topics are split evenly";
+    let index = (0..64).find(|index| {
+        let topic = roles.topic(*index);
+        group_of(&topic, 2) == 2 && group_of(&topic, 3) == 2
+    });
+    let rule = "with two or three active groups, the topics are split evenly";
     expect_that(rule, "one of 64 topics in group 2", index.is_some(), format_args!("none"));
     let index = index.unwrap_or_default();
     (Harness::start(roles, 6 + index), index)
@@ -189,6 +200,7 @@ fn part_e_load_is_the_samples_a_second_since_the_last_record() {
     expect_only("a new leader reports a load of 0 for its window of length 0", "Put", &[&record(0)], &sent);
     for (samples, window, load, rule) in [
         (10, 100, 100, "10 samples in 100 ms are a load of 100 per second"),
+        (0, 100, 0, "a window without samples has a load of 0"),
         (
             2,
             100,
@@ -260,6 +272,21 @@ fn part_e_load_of_a_replaced_leader_does_not_count() {
         let _ = broker.finds_leaders(&[(23, 2, leader(1, 0, 2)), new.clone()]);
     }
     expect_labeled("a broker that no longer leads does not measure the load", label, 2, active(&broker));
+
+    // Three groups are ready, and group 3 reports all of the load.
+    let mut broker = Harness::start(roles(), FIRST);
+    broker.receive_lease(FIRST, Epoch { epoch: 1, group: 1 });
+    for (load, expected) in [(900, 2), (900, 3), (0, 2), (0, 1)] {
+        let groups = active(&broker);
+        let records =
+            [(FIRST, 1, leader(1, 0, groups)), (SECOND, 1, leader(2, 0, 1)), (THIRD, 1, leader(3, load, 1))];
+        for _ in 0..3 {
+            broker.finds_leaders(&records);
+        }
+        let rule =
+            format!("3 measurements of a total load of {load} change the {groups} active groups by one");
+        expect_labeled(rule, label, expected, active(&broker));
+    }
 }
 
 #[test]
@@ -389,6 +416,33 @@ fn part_e_move_ends_with_the_answer_of_the_new_leader() {
     let (mut subscriber, _) = migrating_subscriber();
     let rule = "a subscriber stays at the old group while the new one has no known leader";
     expect_sent(rule, "Subscribe", &[FIRST], &subscriber.finds_leaders(&[(FIRST, 1, leader(1, 0, 2))]));
+}
+
+#[test]
+fn part_e_topic_moves_to_its_group_and_back() {
+    let (mut subscriber, publisher) = migrating_subscriber();
+    let records = |active| {
+        [(FIRST, 1, leader(1, 0, active)), (SECOND, 2, leader(2, 0, 1)), (THIRD, 1, leader(3, 0, 1))]
+    };
+    let deposed = 100;
+
+    let rule = "of three groups, a migration involves only the old group 1 and the new group 2";
+    expect_sent(rule, "Subscribe", &[FIRST, SECOND], &subscriber.finds_leaders(&records(3)));
+
+    subscriber.receive_welcome(deposed, Epoch { epoch: 1, group: 2 }, publisher);
+    let rule = "a History from a deposed leader of the new group does not end a migration";
+    expect_sent(rule, "Subscribe", &[FIRST, SECOND], &subscriber.fire_timer(&Timer::Renew));
+
+    subscriber.receive_welcome(SECOND, Epoch { epoch: 2, group: 2 }, publisher);
+    let rule = "after a migration, a subscriber renews only at its topic's group, which is 2 of 3";
+    expect_sent(rule, "Subscribe", &[SECOND], &subscriber.fire_timer(&Timer::Renew));
+
+    let rule = "a subscriber stays at group 2 while its topic moves back to group 1";
+    expect_sent(rule, "Subscribe", &[FIRST, SECOND], &subscriber.finds_leaders(&records(1)));
+
+    subscriber.receive_welcome(FIRST, Epoch { epoch: 1, group: 1 }, publisher);
+    let rule = "a subscriber leaves group 2 once the leader of group 1 has replied";
+    expect_sent(rule, "Subscribe", &[FIRST], &subscriber.fire_timer(&Timer::Renew));
 }
 
 #[test]

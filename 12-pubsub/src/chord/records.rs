@@ -34,7 +34,10 @@ pub struct Records {
 
 impl Records {
     /// Stores `item` until its TTL has passed, unless a higher version with the same key and name is stored.
-    /// If the same version is stored already, the later expiry time applies.
+    ///
+    /// If the same version is stored already, the later expiry time applies. An `item` that expires later is
+    /// a renewal, and replaces the value too: a leading broker renews its record under one version while the
+    /// load in it changes.
     pub(super) fn keep(&mut self, item: Item, now: Time) {
         // solution: begin — Part A: keep the newest record
         let Item { key, name, version, value, lives } = item;
@@ -105,7 +108,8 @@ impl Records {
 
 impl Node {
     /// Sends `item` to each of `keepers`, the replicas of its key, in a [`Question::Keep`]
-    /// [request](Node::request). The purpose is [`Why::Record`] with the ID `search`.
+    /// [request](Node::request). The purpose is [`Why::Record`] with the ID `search`. This node may be one of
+    /// the replicas, and then sends itself a request too.
     pub(super) fn store(&mut self, search: u64, item: Item, keepers: &[Contact], ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: store a record
         for replica in keepers {

@@ -102,9 +102,9 @@ impl Node {
     ///   owner that has just joined may have no copy yet.
     /// - Any other search ends here, with the effect that `apply_lookup` describes.
     ///
-    /// If this node is one of the replicas, it sends itself a request too. If the last route has a gap, it may
-    /// omit a replica, which adds 1 to `failures`; the requests are still sent. A search must also end if its
-    /// route has no replicas, although no reply will arrive.
+    /// If this node is one of the replicas, it sends itself a request too. If the last route has a gap, it
+    /// may omit a replica, which adds 1 to `failures`; the requests are still sent. A search must also end if
+    /// its route has no replicas, although no reply will arrive.
     fn advance(&mut self, number: u64, ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: take the next step of a search
         let Some(search) = self.searches.get_mut(&number) else { return };

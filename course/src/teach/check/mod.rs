@@ -11,6 +11,7 @@ mod lab_table;
 mod packages;
 mod pages;
 mod parts;
+mod path_comparison;
 mod paths;
 mod practical;
 mod primer;

@@ -3,7 +3,7 @@
 //!
 //! A course without the file passes, and so does a page without a map or tables.
 
-use super::Linter;
+use super::{Linter, path_comparison};
 use crate::teach::starter::prerequisites::{Edge, Graph, Relation};
 use crate::workspace::paths::{CoursePath, FILE, Paths};
 use crate::workspace::route::Route;
@@ -65,6 +65,7 @@ fn check_file(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
     for page in TABLE_PAGES {
         check_tables_on(linter, page, &paths)?;
     }
+    path_comparison::check(linter, &paths, labs)?;
     check_map(linter, &graph, labs);
     Ok(())
 }

@@ -593,7 +593,7 @@ fn part_b_a_silent_client_is_closed() {
             expect_full_wait(&rule, timeout, begun.elapsed());
         }
 
-        let ending = ending_of_a_client_that_never_reads(model, HUGE_REPLY_BYTES);
+        let ending = ending_of_a_client_that_never_reads(model, HUGE_REPLY_BYTES, Duration::from_millis(20));
         expect(format!("{model}: a write that times out ends the session"), Ending::Silent, ending);
     }
     for model in [Model::Poll, Model::Async] {
@@ -603,16 +603,17 @@ fn part_b_a_silent_client_is_closed() {
         check_that_a_rejected_client_gets_the_idle_timeout(model);
     }
 
-    // A draining connection that polls for IN reads EOF again and again, and so never becomes idle. It ends with `Done`
-    // on a system whose buffers hold the whole reply.
-    let ending = ending_of_a_client_that_never_reads(Model::Poll, LARGE_REPLY_BYTES);
+    // A draining connection that polls for IN reads EOF again and again. It then becomes idle only if the loop's thread
+    // is suspended for a whole timeout, so this timeout is long. `Done` means that the buffers hold the whole reply.
+    let ending =
+        ending_of_a_client_that_never_reads(Model::Poll, LARGE_REPLY_BYTES, Duration::from_millis(500));
     let holds = matches!(ending, Ending::Silent | Ending::Done);
     expect_that("poll: the idle timeout also closes a draining connection", "Silent or Done", holds, ending);
 }
 
 /// The client requests a reply of `reply_bytes`, half-closes, and never reads.
-fn ending_of_a_client_that_never_reads(model: Model, reply_bytes: usize) -> Ending {
-    let settings = Settings { patience: Duration::from_millis(20), ..Settings::default() };
+fn ending_of_a_client_that_never_reads(model: Model, reply_bytes: usize, idle_timeout: Duration) -> Ending {
+    let settings = Settings { patience: idle_timeout, ..Settings::default() };
     let (server, peer) = start_pattern_server(model, settings, |peer| {
         peer.send(&request_for_bytes(reply_bytes));
         peer.stream.shutdown(Shutdown::Write).unwrap();

@@ -22,7 +22,7 @@ use std::process::Command;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
-use test_server::{TEST_TIMEOUT, TestServer, expect_full_wait, framed, is_timeout, request, timed_out};
+use test_server::{Peer, TEST_TIMEOUT, TestServer, expect_full_wait, framed, is_timeout, request, timed_out};
 
 const LOCALHOST: &str = "127.0.0.1";
 const SHORT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -514,6 +514,13 @@ fn part_c_a_full_backlog_answers_nothing() {
     expect_full_wait("a connection attempt gets the whole timeout", SHORT_TIMEOUT, waited);
 }
 
+/// A server that has already closed responds to these writes with a reset, which fails them and may destroy its reply.
+fn send_256_kib(peer: &mut Peer) {
+    for _ in 0..64 {
+        peer.send(&[7; 4096]);
+    }
+}
+
 /// The client announces 4 GiB and sends 512 KiB. It must still be able to read the error reply.
 #[test]
 fn part_c_a_hostile_client_is_told_and_closed() {
@@ -527,11 +534,7 @@ fn part_c_a_hostile_client_is_told_and_closed() {
             Some(Reply::Factorial(120)),
             peer.reply(),
         );
-        // A server that had already closed would respond with a reset, which fails these writes and may
-        // destroy the reply.
-        for _ in 0..128 {
-            peer.send(&[7; 4096]);
-        }
+        send_256_kib(&mut peer);
         let reply = peer.reply();
         let expected_text = &TooLong { announced: 4_294_967_295, limit: 1024 }.to_string();
         let holds = matches!(&reply, Some(Reply::Malformed(why)) if why.contains(expected_text));
@@ -542,6 +545,8 @@ fn part_c_a_hostile_client_is_told_and_closed() {
             reply,
         );
         expect(format!("{model}: bytes after an oversized frame are not answered"), None, peer.reply());
+        // The server has sent its EOF, so it has certainly begun to close.
+        send_256_kib(&mut peer);
         let address = peer.address();
         drop(peer);
         let ending = server.ending(address);

@@ -174,8 +174,8 @@ fn part_d_a_tier_puts_its_name_before_the_text_and_keeps_the_way_back() {
     let mut tier = Tier::new("tier1", 2);
     let rule = "a request without an envelope is an error";
     expect(rule, Err(NoEnvelope { frames: 2 }), tier.request(frames_of(&["id1", "hello"])));
-    for (frames, request) in [(0, &["id1", ""][..]), (2, &["id1", "", "a", "b"]), (2, &["id1", "", "a", ""])]
-    {
+    let malformed = [(0, &["id1", ""][..]), (2, &["id1", "", "a", "b"]), (2, &["id1", "", "a", ""])];
+    for ((frames, request), next_server) in malformed.into_iter().zip([0, 1, 0]) {
         let text = format!("error: {}", Refused::NotOneText { frames });
         let refused = Step::Refuse(Refused::NotOneText { frames }, frames_of(&["id1", "", &text]));
         expect(
@@ -183,10 +183,11 @@ fn part_d_a_tier_puts_its_name_before_the_text_and_keeps_the_way_back() {
             Ok(refused),
             tier.request(frames_of(request)),
         );
+
+        let rule = "a malformed request does not advance the round-robin order";
+        let step = tier.request(frames_of(&["id1", "", "hello"]));
+        expect(rule, Ok(Step::Forward(next_server, frames_of(&["id1", "", "tier1->hello"]))), step);
     }
-    let rule = "a malformed request does not advance the round-robin order";
-    let step = tier.request(frames_of(&["id1", "", "hello"]));
-    expect(rule, Ok(Step::Forward(0, frames_of(&["id1", "", "tier1->hello"]))), step);
 
     tier.next.lost(0);
     tier.next.lost(1);

@@ -14,7 +14,6 @@ use metrics::{
     Delivered, Drain, MemorySink, Options, Point, Recorder, Sink, SinkError, Summary, Taken, Value,
 };
 use simnet::rule::{expect, expect_ok, expect_that};
-use std::sync::Barrier;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
@@ -250,29 +249,32 @@ fn check_stamps_after_large_clock_steps() {
     );
 }
 
-/// Four threads share a clock that advances by 10 ns after every second reading, so they race
-/// for each new time.
+/// A loop advances the clock before each call, while a second thread wakes up 200 times, and calls `next` with the loop's
+/// current reading. Only one of the two may get that reading as its timestamp.
 fn check_concurrent_stamps_of_an_advancing_clock() {
-    const THREADS: usize = 4;
+    const MAX_CALLS: usize = 1_000_000;
+    const TICK_NS: i64 = 1_000;
     let stamps = Stamps::default();
-    let readings = AtomicI64::new(0);
-    let start = Barrier::new(THREADS);
-    let issue_stamps = || {
-        start.wait();
-        (0..5000)
-            .map(|_| stamps.next(readings.fetch_add(1, Ordering::Relaxed) / 2 * 10))
-            .collect::<Vec<i64>>()
-    };
+    let clock = AtomicI64::new(0);
 
     let mut all: Vec<i64> = Vec::new();
     thread::scope(|scope| {
-        let threads: Vec<_> = (0..THREADS).map(|_| scope.spawn(issue_stamps)).collect();
-        for thread in threads {
-            all.extend(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+        let interrupter = scope.spawn(|| {
+            let mut issued = Vec::new();
+            for _ in 0..200 {
+                thread::sleep(Duration::from_micros(50));
+                issued.push(stamps.next(clock.load(Ordering::Relaxed)));
+            }
+            issued
+        });
+        while !interrupter.is_finished() && all.len() < MAX_CALLS {
+            let now_ns = clock.fetch_add(TICK_NS, Ordering::Relaxed) + TICK_NS;
+            all.push(stamps.next(now_ns));
         }
+        all.extend(interrupter.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
     });
 
-    all.sort_unstable();
+    all.sort();
     let duplicate = all.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
     expect("concurrent timestamps are unique while the clock advances; first duplicate", None, duplicate);
 }

@@ -150,6 +150,28 @@ fn part_d_joining_node_looks_into_each_farther_bucket() {
         let rule = "a restarted node joins with the same lookups as a new one";
         expect_labeled(rule, &label, &expected, &looked_up_buckets(me, sent));
     }
+
+    check_that_a_full_bucket_is_refreshed();
+}
+
+/// Bucket 0 is full when the node joins, and its closest neighbor is in bucket 2.
+fn check_that_a_full_bucket_is_refreshed() {
+    let (mut solo, pings) = peer(&[1], settings());
+    let mut live = vec![contact(1, id(&[0x20]))];
+    for (node, first_byte) in [(2, 0x81), (3, 0x82), (4, 0x83)] {
+        let far = contact(node, id(&[first_byte]));
+        introduce(&mut solo, far);
+        live.push(far);
+    }
+
+    let sent = serve(&mut solo, &live, pings);
+
+    expect_labeled(
+        "a joining node also refreshes a bucket that is full, so that the nodes in its range learn of it",
+        "looked-up buckets (160 is the node's own id)",
+        vec![0, 1, Id::BITS],
+        looked_up_buckets(Id::default(), sent),
+    );
 }
 
 #[test]

@@ -497,6 +497,30 @@ fn part_e_value_is_stored_at_the_k_nearest_nodes_and_found_from_all() {
             copies.collect(),
         );
     }
+
+    check_that_a_distant_publisher_does_not_renew_its_copy();
+}
+
+/// The publisher holds a cached copy of the key, and then finds k (3) nodes that are closer to it.
+fn check_that_a_distant_publisher_does_not_renew_its_copy() {
+    let key = id(&[0x80]);
+    let client = NodeId(9);
+    let (mut solo, _) = peer(&[], settings());
+    for first_byte in [0x81, 0x82, 0x83] {
+        introduce(&mut solo, contact(u32::from(first_byte), id(&[first_byte])));
+    }
+    store(&mut solo, key, "cached", HOUR);
+
+    let sent = solo.receive(client, Message::Put { rpc: Id::of("put"), key, value: Value::Int(1) });
+    finish_lookup(&mut solo, sent);
+
+    let after_two_hours = Time::ZERO + 2 * HOUR;
+    expect_labeled(
+        "a publisher that is not among the k closest nodes does not store the value, even over a cached copy",
+        "has a copy after the cached one has expired",
+        false,
+        state(&solo).values().get(key, after_two_hours).is_some(),
+    );
 }
 
 /// How a value reaches a replica.

@@ -175,11 +175,13 @@ fn part_a_accepts_a_ballot_it_was_never_asked_to_promise() {
     expect("(5) accepting a ballot also promises it", sent, &[(P1, nack)]);
 }
 
+/// The acceptor accepts three proposals in rising ballots. After each one, a `Promise` must report it.
 #[test]
 fn part_a_reports_the_highest_proposal_it_has_accepted() {
     let mut acceptor = acceptor();
     acceptor.receive(P1, prepare(1, P1));
     acceptor.receive(P1, Message::Accept(proposal(1, P1, "red")));
+
     let sent = acceptor.receive(P2, prepare(2, P2));
     let red = Some(proposal(1, P1, "red"));
     expect(
@@ -188,6 +190,7 @@ fn part_a_reports_the_highest_proposal_it_has_accepted() {
         &[(P2, promise(2, P2, red))],
     );
 
+    // Blue is accepted in a higher ballot than red.
     acceptor.receive(P2, Message::Accept(proposal(2, P2, "blue")));
     // A promise that is not followed by an Accept must not change the reported proposal.
     acceptor.receive(P1, prepare(3, P1));
@@ -212,6 +215,8 @@ fn part_a_reports_the_highest_proposal_it_has_accepted() {
 /// Tries every sequence of 3 messages from the Prepares and Accepts of 4 ballots. A final, higher Prepare makes
 /// the acceptor report its state.
 fn check_all_sequences_of_3_messages() {
+    // The ballots are in rising order. Their values include the empty one, which is not the same as no vote,
+    // and red twice, so that two votes can differ in their ballots alone.
     let mut messages = Vec::new();
     for (round, proposer, value) in [(1, P1, "red"), (1, P2, "blue"), (2, P1, ""), (2, P2, "red")] {
         messages.push(prepare(round, proposer));
@@ -239,6 +244,8 @@ fn check_sequence(messages: &[&Message]) {
             Message::Accept(proposal) => (proposal.ballot, Some(proposal.clone())),
             other => unreachable!("an acceptor never receives {other:?}"),
         };
+
+        // The promised ballot is the highest in any message so far, including this one.
         let promised = ballot.max(highest_ballot.unwrap_or(ballot));
         highest_ballot = Some(promised);
 
@@ -250,6 +257,7 @@ fn check_sequence(messages: &[&Message]) {
         } else {
             vec![(ballot.proposer, Message::Promise { ballot, accepted: last_vote.clone() })]
         };
+
         let rule = format!(
             "(4) and (9) a reply follows from the highest ballot and the last vote, here to the last of {:?}",
             &messages[..=index]

@@ -157,16 +157,19 @@ fn part_b_begins_a_ballot_of_its_own() {
     expect_resend_timer(&solo);
 }
 
+/// A client requests red, and 2 of 3 acceptors promise, one after the other. Neither reports a proposal.
 #[test]
 fn part_b_proposes_its_own_value_when_nothing_was_accepted() {
     let mut solo = proposer(3);
     let (ballot, _) = prepares(&solo.receive(CLIENT, request("red")));
+
     let sent = promise(&mut solo, A[1], ballot, None);
     assert!(
         accepts(&sent).is_empty(),
         "rule broken: (8) phase 2 needs a majority of promises\n  expected: no Accept after 1 promise from 3 acceptors\n  got: {}",
         describe(&sent)
     );
+
     let sent = promise(&mut solo, A[2], ballot, None);
     expect_accepts(
         "phase 2a: with a majority of promises, an Accept is sent to every acceptor",
@@ -174,14 +177,18 @@ fn part_b_proposes_its_own_value_when_nothing_was_accepted() {
         &proposal(ballot, "red"),
         &A[..3],
     );
-    let late = promise(&mut solo, A[0], ballot, Some(proposal(Ballot { round: 0, ..ballot }, "blue")));
+
+    // The last promise arrives in phase 2, and reports blue. Round 0 is below every round that the proposer
+    // can start.
+    let older_ballot = Ballot { round: 0, ..ballot };
+    let late = promise(&mut solo, A[0], ballot, Some(proposal(older_ballot, "blue")));
     assert!(
         accepts(&late).iter().all(|(sent, _)| *sent == proposal(ballot, "red")),
         "rule broken: (6) a ballot has at most one value, so a Promise is ignored in phase 2\n  expected: only red in ballot {ballot}\n  got: {}",
         describe(&late)
     );
 
-    // The client requests the empty value.
+    // The client requests the empty value. There is only 1 acceptor, so that one promise starts phase 2.
     let mut solo = proposer(1);
     let (ballot, _) = prepares(&solo.receive(CLIENT, request("")));
     let sent = promise(&mut solo, A[0], ballot, None);
@@ -193,18 +200,26 @@ fn part_b_proposes_its_own_value_when_nothing_was_accepted() {
     );
 }
 
+/// Three promises report two different proposals. The proposer must adopt the value with the higher ballot.
 #[test]
 fn part_b_proposes_the_value_of_the_highest_proposal_reported() {
-    // Each pair has a lower and a higher ballot. Both are below the proposer's own, whose round is at least 1.
+    // These ballots are all below the proposer's own, which has at least round 1 and the ID 7 (`ME`).
     let old = |round, proposer| Ballot { round, proposer: NodeId(proposer) };
-    for (lower, higher) in [(old(0, 8), old(1, 0)), (old(1, 0), old(1, 6))] {
+    // In the first pair, the lower ballot has the higher proposer ID. In the second, the rounds are equal.
+    let ordered_by_round = (old(0, 8), old(1, 0));
+    let ordered_by_id = (old(1, 0), old(1, 6));
+    let arrival_orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
+
+    for (lower, higher) in [ordered_by_round, ordered_by_id] {
         // Neither the most frequent report nor the order of the values or of the promises may decide. The
         // empty value and the proposer's own, red, count like any other.
         for (wrong, right) in [("green", "blue"), ("blue", "green"), ("green", ""), ("green", "red")] {
             let low = Some(proposal(lower, wrong));
             let high = Some(proposal(higher, right));
+
+            // The third acceptor reports either nothing or the lower proposal.
             for reports in [[&low, &high, &None], [&low, &high, &low]] {
-                for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+                for order in arrival_orders {
                     expect_adopts(right, order.map(|index| (A[index], reports[index].clone())));
                 }
             }
@@ -432,20 +447,25 @@ fn part_b_gets_its_value_chosen_by_one_to_seven_acceptors() {
     }
 }
 
+/// One proposer and 5 acceptors use a network that loses, duplicates and delays messages throughout the run.
 #[test]
 fn part_b_gets_its_value_chosen_through_a_lossy_network() {
     let mut test_case = single_proposer(5);
     test_case.storm.weather = NetworkConditions {
         loss: Chance::percent(30),
         duplication: Chance::percent(20),
+        // A straggler is delayed by a further 20 to 200 ms, so later messages overtake it.
         straggling: Chance::percent(10),
         ..NetworkConditions::default()
     };
     let clients = test_case.setup.clients();
+
+    // `firing` requires each of the named faults to take effect in at least one run.
     Campaign::new(this_test!()).seeds(300).firing(&["drop", "duplicate", "reorder"]).run(|trial| {
         let mut sim = test_case.begin(trial);
         let rule = "a proposer retransmits until a majority has replied";
-        // A round trip succeeds with probability 0.49, and 10 s allow for 250 attempts, one every 40 ms.
+        // Each message arrives with probability 0.7, so a round trip succeeds with 0.7 × 0.7 = 0.49. The
+        // resend timeout is 40 ms, so 10 s allow for 250 attempts.
         sim.must_reach(rule, Duration::from_secs(10), |sim| setup::all_know(sim, &clients));
         sim
     });

@@ -193,16 +193,21 @@ fn fire_backoff_timer(solo: &mut Solo<Node>) -> Vec<Sent<Message>> {
     panic!("rule broken: {RETRY}\n  expected: Timer::BackOff fires\n  got: it was canceled or postponed")
 }
 
+/// Acceptors reject a proposer's first two ballots, because they have promised higher ones to a rival.
 #[test]
 fn part_c_begins_a_higher_ballot_after_a_lost_duel() {
     let (mut solo, ballot) = proposer_in_phase_1();
-    let promised = Ballot { round: 6, proposer: NodeId(7) };
+
+    // The first ballot is rejected in phase 1. The rival is several rounds ahead, and has a higher ID than P1.
+    let rival = NodeId(7);
+    let promised = Ballot { round: 6, proposer: rival };
     let sent = solo.receive(A[0], Message::Nack { ballot, promised });
     assert!(
         sent.is_empty(),
         "rule broken: a rejected proposer backs off before it tries again\n  expected: no messages in response to a Nack\n  got: {}",
         describe(&sent)
     );
+
     let next = next_ballot(&mut solo);
     assert!(
         next > promised && next.proposer == P1,
@@ -213,8 +218,10 @@ fn part_c_begins_a_higher_ballot_after_a_lost_duel() {
     for acceptor in [A[0], A[1]] {
         solo.receive(acceptor, Message::Promise { ballot: next, accepted: None });
     }
-    let promised = Ballot { round: next.round + 1_000, ..promised };
+    let rival_lead_in_rounds = 1_000;
+    let promised = Ballot { round: next.round + rival_lead_in_rounds, ..promised };
     solo.receive(A[2], Message::Nack { ballot: next, promised });
+
     let last = next_ballot(&mut solo);
     assert!(
         last > promised,
@@ -231,6 +238,8 @@ fn part_c_begins_a_higher_ballot_after_a_lost_duel() {
         "rule broken: a rejected proposer keeps its client's value\n  expected: {accept:?}\n  got: {}",
         describe(&sent)
     );
+
+    // 2 of 3 acceptors accept red, so the client that requested it must get its answer.
     solo.receive(A[0], Message::Accepted(red.clone()));
     let sent = solo.receive(A[1], Message::Accepted(red.clone()));
     let chosen = Message::Chosen { value: red.value };
@@ -315,30 +324,34 @@ fn part_c_goes_through_phase_1_again_after_a_lost_duel() {
     );
 }
 
+/// Each seed generates a cluster and a storm with network faults, pauses and wrong clocks, but no crashes.
+/// The simulator checks invariants 1 to 10, and does not require a decision.
 #[test]
 fn part_c_keeps_all_invariants_in_any_weather() {
     Campaign::new(this_test!())
         .seeds(4_000)
+        // At least one run must reach each of these situations.
         .reaching(&[
-            situation::ADOPTED,
-            situation::CONFLICT,
+            situation::ADOPTED,  // A proposer proposes a value that a promise reported.
+            situation::CONFLICT, // The promises for one ballot report different values.
             situation::PREPARE_REFUSED,
             situation::ACCEPT_REFUSED,
-            situation::CHOSEN_AGAIN,
-            situation::LATE_PROMISE,
+            situation::CHOSEN_AGAIN, // A majority accepts the chosen value in a second ballot.
+            situation::LATE_PROMISE, // A Promise arrives after its proposer has started a higher ballot.
         ])
+        // Each of these faults must take effect in at least one run.
         .firing(&[
             "partition",
-            "one_way",
-            "isolate",
-            "deaf",
-            "mute",
-            "filter",
-            "slow",
-            "bandwidth",
-            "replay",
-            "pause",
-            "clock",
+            "one_way",   // Drops messages in one direction only.
+            "isolate",   // Drops all messages to and from one node.
+            "deaf",      // Drops messages as they arrive at a node.
+            "mute",      // Drops messages as they leave a node.
+            "filter",    // Drops messages of one kind, such as Promise.
+            "slow",      // Adds latency to some links.
+            "bandwidth", // Limits some links, so that messages queue up.
+            "replay",    // Delivers old messages again.
+            "pause",     // Suspends a node, which keeps its state.
+            "clock",     // Offsets a node's clock, and changes its rate.
         ])
         .run(|trial| setup::test_case(trial.seed, Storms::WithoutCrashes).check_safety(trial));
 }

@@ -18,6 +18,9 @@ const P1: NodeId = NodeId(0);
 const P2: NodeId = NodeId(1);
 const ME: NodeId = NodeId(2);
 
+/// An `ask` interval that is longer than any run, so that learners never poll and Part E is not needed.
+const NEVER_ASK: Duration = Duration::from_secs(3600);
+
 fn ballot(round: u64, proposer: NodeId) -> Ballot {
     Ballot { round, proposer }
 }
@@ -82,12 +85,14 @@ fn part_d_keeps_its_promise_over_a_crash() {
     );
 }
 
+/// An acceptor accepts red, crashes and loses its unsynced writes. Its next `Promise` must still report red.
 #[test]
 fn part_d_remembers_what_it_has_accepted_over_a_crash() {
     let mut acceptor = acceptor();
     let red = Proposal { ballot: ballot(1, P1), value: Value::from("red") };
     let sent = acceptor.receive(P1, Message::Accept(red.clone()));
     expect_durable("(9) a vote is durable before it is sent", &sent);
+
     acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
     let sent = acceptor.receive(P2, Message::Prepare { ballot: ballot(2, P2) });
     let expected = Message::Promise { ballot: ballot(2, P2), accepted: Some(red.clone()) };
@@ -96,6 +101,7 @@ fn part_d_remembers_what_it_has_accepted_over_a_crash() {
         "rule broken: (9) an acceptor remembers and reports its highest accepted proposal\n  expected: {expected:?}\n  got: {}",
         describe(&sent)
     );
+
     // Both fields must be recovered: the promise of ballot 2.1, and red, which was accepted in ballot 1.0.
     acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
     let View::Acceptor { promised, accepted } = acceptor.process().view() else {
@@ -125,15 +131,22 @@ fn part_d_remembers_what_it_has_accepted_over_a_crash() {
         );
     }
 
-    // An acceptor receives an Accept without its Prepare, and crashes between its two writes.
+    // An acceptor receives an Accept without its Prepare, and crashes between its two writes. The cluster
+    // has 1 proposer, 3 acceptors and 1 learner. The simulator checks the invariants, here above all (5): after
+    // the restart, the accepted ballot is not above the promised one.
     let test_case = TestCase::fault_free(Roles::new(1, 3, 1, &["red"], Timeouts::default()));
     let a1 = test_case.setup.acceptors()[0];
     Campaign::new(this_test!()).seeds(5).firing(&["crash_amid"]).run(|trial| {
         let mut sim = test_case.begin(trial);
+        // Drop every Prepare to a1. An empty `from` means any sender.
         let to = vec!["a1".into()];
         sim.begin(Fault::Filter { message: "Prepare".into(), from: vec![], to, chance: Chance::ALWAYS });
+        // a1 crashes after 1 effect, which is its first write, and the disk keeps that write.
         sim.begin(Fault::CrashAmid { node: "a1".into(), effects: 1, disk: DiskOutcome::Keep });
+
+        // 100 ms are enough for the Accept to arrive, because it is the fourth message of at most 10 ms each.
         sim.run_for(Duration::from_millis(100));
+
         sim.restart(a1);
         sim.run_for(Duration::from_millis(100));
         sim
@@ -154,13 +167,20 @@ fn part_d_starts_afresh_when_it_never_promised() {
     );
 }
 
+/// A proposer receives a request and crashes, 5 times in a row. Each incarnation must start a higher ballot
+/// than all earlier ones.
 #[test]
 fn part_d_never_uses_a_ballot_twice() {
-    let make = || Node::Proposer(Proposer::new(vec![NodeId(3), NodeId(4), NodeId(5)], Timeouts::default()));
+    const ACCEPTORS: [NodeId; 3] = [NodeId(3), NodeId(4), NodeId(5)];
+    const CLIENT: NodeId = NodeId(9);
+    const RIVAL_LEAD_IN_ROUNDS: u64 = 1_000;
+    const MAX_TIMER_FIRINGS: usize = 1_000;
+    let make = || Node::Proposer(Proposer::new(ACCEPTORS.to_vec(), Timeouts::default()));
     let (mut proposer, _) = Solo::start(P1, make);
     let mut last = None;
+
     for incarnation in 1..=5 {
-        let sent = proposer.receive(NodeId(9), Message::Request { value: Value::from("red") });
+        let sent = proposer.receive(CLIENT, Message::Request { value: Value::from("red") });
         expect_durable("(7) a round is durable before its Prepare is sent", &sent);
         let started = prepared(&sent);
         assert!(
@@ -170,40 +190,48 @@ fn part_d_never_uses_a_ballot_twice() {
             or_nothing(started)
         );
         last = started;
+
         // In every other incarnation, a rejection makes the proposer skip rounds before it crashes.
         if incarnation % 2 == 0
             && let Some(rejected) = started
         {
-            let promised = ballot(rejected.round + 1_000, P2);
-            proposer.receive(NodeId(3), Message::Nack { ballot: rejected, promised });
-            let mut reactions = (0..1_000).map_while(|_| proposer.fire_next_timer());
+            let promised = ballot(rejected.round + RIVAL_LEAD_IN_ROUNDS, P2);
+            proposer.receive(ACCEPTORS[0], Message::Nack { ballot: rejected, promised });
+
+            // Fire timers until the backoff ends, and the proposer sends the Prepares of its next ballot.
+            let mut reactions = (0..MAX_TIMER_FIRINGS).map_while(|_| proposer.fire_next_timer());
             let sent = reactions.find(|(_, sent)| !sent.is_empty()).map(|(_, sent)| sent).unwrap_or_default();
             expect_durable("(7) a round is durable before its Prepare is sent", &sent);
             last = last.max(prepared(&sent));
         }
+
         proposer.crash_and_restart(DiskOutcome::LoseUnsynced);
     }
 }
 
 /// A scripted schedule that random faults rarely produce. Only acceptor a1 accepts proposer p1's value "red".
 /// Then p1 restarts and receives a request for "blue". If it reuses its ballot, a2 and a3 report no accepted
-/// proposal, so the ballot gets a second value.
+/// proposal, so the ballot gets a second value. The simulator checks every message for that, with invariants 6
+/// (a ballot has at most one value) and 7 (a ballot is never reused).
 #[test]
 fn part_d_a_restarted_proposer_does_not_put_a_second_value_into_its_ballot() {
-    let roles =
-        Roles::new(1, 3, 1, &["red"], Timeouts { ask: Duration::from_secs(3600), ..Timeouts::default() });
+    // 1 proposer, 3 acceptors, 1 learner, and a client that requests red.
+    let roles = Roles::new(1, 3, 1, &["red"], Timeouts { ask: NEVER_ASK, ..Timeouts::default() });
     let test_case = TestCase::fault_free(roles.clone());
     let p1 = roles.proposers()[0];
     let acceptors = roles.acceptors();
     let client = roles.clients()[0];
+
     Campaign::new(this_test!()).seeds(20).firing(&["filter", "crash", "isolate"]).run(|trial| {
         let mut sim = test_case.begin(trial);
         let filter = |to: &[&str]| Fault::Filter {
             message: "Accept".into(),
+            // An empty list means any sender.
             from: vec![],
             to: to.iter().map(|name| (*name).into()).collect(),
             chance: Chance::ALWAYS,
         };
+
         // Drop the Accepts to a2 and a3, so that only a1 accepts red.
         sim.begin(filter(&["a2", "a3"]));
         let a1_has_accepted = sim.run_until(Duration::from_millis(100), |sim| {
@@ -216,14 +244,18 @@ fn part_d_a_restarted_proposer_does_not_put_a_second_value_into_its_ballot() {
             a1_has_accepted || sim.violation().is_some(),
             "a1 must accept red within 100 ms, because no other proposer competes"
         );
+
         // Crash p1 and the client that wanted red, and isolate a1.
         sim.crash(client, DiskOutcome::Keep);
         sim.crash(p1, DiskOutcome::LoseUnsynced);
         sim.heal();
         sim.begin(Fault::Isolate { node: "a1".into() });
+
+        // The restarted p1 is asked for blue. 200 ms are enough for a whole ballot with a2 and a3.
         sim.restart(p1);
         sim.inject(client, p1, Message::Request { value: Value::from("blue") });
         sim.run_for(Duration::from_millis(200));
+
         // Reconnect a1, which has accepted red.
         sim.heal();
         sim.run_for(Duration::from_millis(200));
@@ -232,26 +264,36 @@ fn part_d_a_restarted_proposer_does_not_put_a_second_value_into_its_ballot() {
 }
 
 /// Crashes nodes in the middle of their handlers, with slow syncs, to catch a reply that is sent before it is
-/// durable.
+/// durable. The simulator checks that a restarted node keeps to every message that it sent before the crash.
 #[test]
 fn part_d_says_nothing_that_a_crash_can_take_back() {
-    let roles = Roles::new(
-        2,
-        3,
-        1,
-        &["red", "blue"],
-        Timeouts { ask: Duration::from_secs(3600), ..Timeouts::default() },
-    );
+    // The crashes come in 4 waves. In each wave, every acceptor and proposer gets a window of time. The node
+    // crashes once it has executed a given number of effects (such as writes, syncs and sends) in its window,
+    // and restarts when the window ends.
+    const FIRST_WINDOW_MS: u64 = 5;
+    const NODE_OFFSET_MS: u64 = 13;
+    const WAVE_INTERVAL_MS: u64 = 90;
+    const WINDOW: Duration = Duration::from_millis(60);
+    // The number differs for each wave, so that the crashes interrupt the handlers at different points.
+    const EFFECTS_BEFORE_CRASH: [u32; 4] = [1, 2, 3, 5];
+
+    // 2 proposers, 3 acceptors, 1 learner, and a client for each value.
+    let roles = Roles::new(2, 3, 1, &["red", "blue"], Timeouts { ask: NEVER_ASK, ..Timeouts::default() });
     let mut test_case = TestCase::fault_free(roles);
+    // The last window ends at 5 + 4 × 13 + 3 × 90 + 60 = 387 ms.
     test_case.length = Duration::from_millis(400);
+    // A sync takes 2 to 8 ms, so a crash can happen while one is in progress.
     test_case.storm.sync_delay = Delay::Uniform { min_us: 2_000, max_us: 8_000 };
     for (index, node) in ["a1", "a2", "a3", "p1", "p2"].into_iter().enumerate() {
-        for (step, effects) in [(0, 1), (1, 2), (2, 3), (3, 5)] {
-            let at = Duration::from_millis(5 + 13 * index as u64 + 90 * step);
+        for (wave, effects) in EFFECTS_BEFORE_CRASH.into_iter().enumerate() {
+            let wave_start_ms = FIRST_WINDOW_MS + WAVE_INTERVAL_MS * wave as u64;
+            let at = Duration::from_millis(wave_start_ms + NODE_OFFSET_MS * index as u64);
             let fault = Fault::CrashAmid { node: node.into(), effects, disk: DiskOutcome::LoseUnsynced };
-            test_case.storm.plan = test_case.storm.plan.during(at, Duration::from_millis(60), fault);
+            test_case.storm.plan = test_case.storm.plan.during(at, WINDOW, fault);
         }
     }
+
+    // Each fault in `firing` and each situation in `reaching` must occur in at least one run.
     Campaign::new(this_test!())
         .seeds(500)
         .firing(&["crash_amid", "disk_unsynced_lost"])
@@ -259,10 +301,13 @@ fn part_d_says_nothing_that_a_crash_can_take_back() {
         .run(|trial| test_case.check_safety(trial));
 }
 
+/// Each seed generates a cluster and a storm with network faults, crashes and disk faults. The simulator
+/// checks invariants 1 to 10, and does not require a decision.
 #[test]
 fn part_d_keeps_all_invariants_through_crashes() {
     Campaign::new(this_test!())
         .seeds(4_000)
+        // At least one run must reach each of these situations, which `src/rules.rs` describes.
         .reaching(&[
             situation::ACCEPTOR_RESTART,
             situation::ACCEPTOR_RESTART_ACCEPTED,
@@ -270,15 +315,16 @@ fn part_d_keeps_all_invariants_through_crashes() {
             situation::ADOPTED,
             situation::CHOSEN_AGAIN,
         ])
+        // Each of these faults must take effect in at least one run.
         .firing(&[
             "crash",
-            "crash_amid",
-            "disk_kept",
-            "disk_unsynced_lost",
-            "disk_torn",
-            "disk_bit_flipped",
-            "disk_wiped",
-            "disk_full",
+            "crash_amid",         // A crash in the middle of a handler.
+            "disk_kept",          // All writes survive the crash, synced or not.
+            "disk_unsynced_lost", // Only the synced writes survive.
+            "disk_torn",          // The earlier unsynced writes may survive, but not the last.
+            "disk_bit_flipped",   // The node detects the damage, and does not restart.
+            "disk_wiped",         // All data is lost. A wiped acceptor never restarts.
+            "disk_full",          // The next write stops the node, until there is space again.
         ])
         .run(|trial| setup::test_case(trial.seed, Storms::WithCrashes).check_safety(trial));
 }

@@ -330,7 +330,7 @@ fn part_c_goes_through_phase_1_again_after_a_lost_duel() {
 fn part_c_keeps_all_invariants_in_any_weather() {
     Campaign::new(this_test!())
         .seeds(4_000)
-        // At least one run must reach each of these situations.
+        // At least one run must reach each of these coverage goals.
         .reaching(&[
             situation::ADOPTED,  // A proposer proposes a value that a promise reported.
             situation::CONFLICT, // The promises for one ballot report different values.

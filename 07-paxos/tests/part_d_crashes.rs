@@ -293,7 +293,7 @@ fn part_d_says_nothing_that_a_crash_can_take_back() {
         }
     }
 
-    // Each fault in `firing` and each situation in `reaching` must occur in at least one run.
+    // Each fault in `firing` and each coverage goal in `reaching` must occur in at least one run.
     Campaign::new(this_test!())
         .seeds(500)
         .firing(&["crash_amid", "disk_unsynced_lost"])
@@ -307,7 +307,7 @@ fn part_d_says_nothing_that_a_crash_can_take_back() {
 fn part_d_keeps_all_invariants_through_crashes() {
     Campaign::new(this_test!())
         .seeds(4_000)
-        // At least one run must reach each of these situations, which `src/rules.rs` describes.
+        // At least one run must reach each of these coverage goals, which `src/rules.rs` describes.
         .reaching(&[
             situation::ACCEPTOR_RESTART,
             situation::ACCEPTOR_RESTART_ACCEPTED,

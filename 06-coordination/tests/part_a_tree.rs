@@ -13,6 +13,12 @@ use service::{apply, at, create, delete, expect_same_znodes, granting, plain, se
 use simnet::StateMachine;
 use simnet::rule::{expect, expect_ok, expect_that};
 
+/// The session that `tree()` opens, and that `apply` uses.
+const SESSION: u64 = 1;
+/// The values of the last argument of `create` and `creation`.
+const SEQUENTIAL: bool = true;
+const NOT_SEQUENTIAL: bool = false;
+
 /// Applies a create that must succeed, and returns the new znode's path.
 fn created(tree: &mut Tree, operation: Operation) -> String {
     let path = operation.path().to_string();
@@ -60,17 +66,22 @@ fn part_a_new_tree_has_the_nodes_of_every_zookeeper() {
     );
 }
 
+/// Creates /a and then a child of each kind, and checks the fields of each new znode and of its parent.
 #[test]
 fn part_a_new_node_has_the_numbers_of_its_transaction() {
     let mut tree = tree();
-    let applied = tree.apply(at(1_234, 1, Change::One(plain("/a"))));
+    let time_ms = 1_234;
+
+    let applied = tree.apply(at(time_ms, SESSION, Change::One(plain("/a"))));
+
+    // `plain` gives a znode the data "data".
     let expected = Stat {
         czxid: applied.zxid,
         mzxid: applied.zxid,
         pzxid: applied.zxid,
-        ctime: 1_234,
-        mtime: 1_234,
-        data_length: 4,
+        ctime: time_ms,
+        mtime: time_ms,
+        data_length: "data".len() as i32,
         ..Stat::default()
     };
     expect(
@@ -78,10 +89,14 @@ fn part_a_new_node_has_the_numbers_of_its_transaction() {
         Ok(Response::Created { path: "/a".to_string(), stat: Some(expected) }),
         applied.result,
     );
+
+    // The root now has 2 children: /a and the system znode /zookeeper.
     let root = stat(&tree, "/");
     let describe = |children: i32, pzxid: u64| format!("/ has num_children {children}, pzxid {pzxid}");
     expect("a create updates the parent", describe(2, applied.zxid), describe(root.num_children, root.pzxid));
 
+    // A second session creates one child of each kind. A session's id is the zxid that opened it.
+    // The server deletes a container after its last child, and a TTL znode once it is idle for that many ms.
     let session = tree.apply(at(0, 0, Change::OpenSession { timeout_ms: 1_000, password: [2; 16] })).zxid;
     for (path, kind, lifetime) in [
         ("/a/persistent", Kind::Persistent, Lifetime::Persistent),
@@ -90,10 +105,12 @@ fn part_a_new_node_has_the_numbers_of_its_transaction() {
         ("/a/ttl", Kind::Ttl(5_000), Lifetime::Ttl(5_000)),
     ] {
         let mut parent = znode(&tree, "/a");
-        let zxid = tree.apply(at(2_000, session, Change::One(create(path, kind, false)))).zxid;
+        let zxid = tree.apply(at(2_000, session, Change::One(create(path, kind, NOT_SEQUENTIAL)))).zxid;
+
         let node = znode(&tree, path);
         expect(format!("the `life` of a new znode corresponds to the kind {kind:?}"), lifetime, node.life);
         expect("a new znode has the given data", Some(&b"data"[..]), node.data.as_deref());
+
         parent.children += 1;
         parent.children_ever += 1;
         parent.pzxid = zxid;
@@ -103,9 +120,11 @@ fn part_a_new_node_has_the_numbers_of_its_transaction() {
             znode(&tree, "/a"),
         );
     }
+
+    // `granting` creates a znode with null data, which differs from empty data.
     created(&mut tree, granting("/null", acl::READ));
     expect("a znode that is created with null data has null data", None, znode(&tree, "/null").data);
-    created(&mut tree, creation("/empty", b"", Kind::Persistent, false));
+    created(&mut tree, creation("/empty", b"", Kind::Persistent, NOT_SEQUENTIAL));
     expect("empty data stays empty, and is not null", Some(&b""[..]), znode(&tree, "/empty").data.as_deref());
 }
 
@@ -149,13 +168,16 @@ fn part_a_node_needs_a_parent_and_a_name_of_its_own() {
     expect_failure(rule, &mut tree, create("/a", Kind::Ephemeral, false), Error::NodeExists);
 }
 
+/// Creates children of /q. Each one takes the next number of the parent's counter, even if it is not
+/// sequential.
 #[test]
 fn part_a_number_in_a_name_is_never_given_twice() {
     let mut tree = tree();
     created(&mut tree, plain("/q"));
+
     let mut names = Vec::new();
     for _ in 0..3 {
-        let path = created(&mut tree, create("/q/item-", Kind::Persistent, true));
+        let path = created(&mut tree, create("/q/item-", Kind::Persistent, SEQUENTIAL));
         // Delete each child before the next is created, so that the current count is always 0.
         let _ = apply(&mut tree, delete(&path, -1));
         names.push(path);
@@ -165,31 +187,44 @@ fn part_a_number_in_a_name_is_never_given_twice() {
         vec!["/q/item-0000000000", "/q/item-0000000001", "/q/item-0000000002"],
         names.iter().map(String::as_str).collect(),
     );
+
+    // "/q/" is malformed, but becomes valid with the number 3.
     let rule = "the path is validated after the sequence number has been appended";
-    let bare = apply(&mut tree, create("/q/", Kind::Persistent, true));
+    let bare = apply(&mut tree, create("/q/", Kind::Persistent, SEQUENTIAL));
     expect_ok(rule, "/q/0000000003 is created", bare);
+
+    // A child that is not sequential uses up the number 4, so the next one gets 5.
     created(&mut tree, plain("/q/not-sequential"));
-    let path = created(&mut tree, create("/q/other-", Kind::Ephemeral, true));
+    let path = created(&mut tree, create("/q/other-", Kind::Ephemeral, SEQUENTIAL));
     expect("every child advances its parent's one counter", "/q/other-0000000005", &path);
-    let listed = &tree.sessions()[&1].ephemerals;
+    let listed = &tree.sessions()[&SESSION].ephemerals;
     expect_that("a session lists a sequential znode by its full name", &path, listed.contains(&path), listed);
-    let path = created(&mut tree, create("/q/not-sequential", Kind::Persistent, true));
+
+    // The requested name exists already, but with the number 6 it is new.
+    let path = created(&mut tree, create("/q/not-sequential", Kind::Persistent, SEQUENTIAL));
     expect("a sequential name may extend the name of a sibling", "/q/not-sequential0000000006", &path);
+
+    // This child uses up the number 7, and has the name that the next sequential create would get.
     created(&mut tree, plain("/q/item-0000000008"));
     let rule = "a sequential create fails if the name with its number is taken";
-    expect_failure(rule, &mut tree, create("/q/item-", Kind::Persistent, true), Error::NodeExists);
+    expect_failure(rule, &mut tree, create("/q/item-", Kind::Persistent, SEQUENTIAL), Error::NodeExists);
 }
 
+/// Updates one znode repeatedly. The last argument of `set` is the version that the client expects, or -1 for
+/// any.
 #[test]
 fn part_a_data_changes_only_at_the_expected_version() {
     // Use a system znode, so that this test does not depend on `create`.
     let mut tree = tree();
     let path = "/zookeeper/quota";
+
     expect(
         "setData with version 1 fails on a znode at version 0",
         Err(Error::BadVersion),
         apply(&mut tree, set(path, "new", 1)),
     );
+
+    // Three updates succeed, and take the znode from version 0 to 3.
     for (version, after) in [(0, 1), (1, 2), (-1, 3)] {
         let result = apply(&mut tree, set(path, "newer", version));
         let Ok(Response::Changed(stat)) = result else {
@@ -202,11 +237,15 @@ fn part_a_data_changes_only_at_the_expected_version() {
         };
         expect(
             "setData updates the version, the data and mzxid",
-            describe(after, 5, tree.zxid()),
+            describe(after, "newer".len() as i32, tree.zxid()),
             describe(stat.version, stat.data_length, stat.mzxid),
         );
     }
-    tree.apply(at(7, 1, Change::One(set(path, "latest", -1))));
+
+    // An update at 7 ms gives version 4. The znode has existed since 0 ms.
+    let time_ms = 7;
+    tree.apply(at(time_ms, SESSION, Change::One(set(path, "latest", -1))));
+
     let node = tree.nodes().get(path);
     let stat = stat(&tree, path);
     let data = node.and_then(|node| node.data.as_deref());
@@ -214,20 +253,26 @@ fn part_a_data_changes_only_at_the_expected_version() {
     expect_that("setData stores the new data", "\"latest\"", data == Some(b"latest"), text);
     let times = format!("ctime {}, mtime {}", stat.ctime, stat.mtime);
     expect("setData updates mtime, but not ctime", "ctime 0, mtime 7", &times);
+
+    // Two updates fail: /b does not exist, and version 3 is no longer current.
     expect("setData fails on a missing znode", Err(Error::NoNode), apply(&mut tree, set("/b", "x", -1)));
     let rule = "setData fails with a version that the znode had earlier";
     expect_failure(rule, &mut tree, set(path, "stale", 3), Error::BadVersion);
 
+    // An update at 9 ms sets null data, and takes the znode from version 4 to 5.
+    let time_ms = 9;
     let mut expected = znode(&tree, path);
     let clear = Operation::SetData { path: path.to_string(), data: None, version: 4 };
-    let zxid = tree.apply(at(9, 1, Change::One(clear))).zxid;
+    let zxid = tree.apply(at(time_ms, SESSION, Change::One(clear))).zxid;
+
     expected.data = None;
     expected.version = 5;
     expected.mzxid = zxid;
-    expected.mtime = 9;
+    expected.mtime = time_ms;
     expect("setData changes only data, version, mzxid and mtime", expected, znode(&tree, path));
 
     // The first update replaces null data with empty data, and the second sets the same data again.
+    // They give the versions 6 and 7.
     for version in [6, 7] {
         expect_ok("setData accepts empty data", "success", apply(&mut tree, set(path, "", -1)));
         let node = znode(&tree, path);
@@ -235,6 +280,7 @@ fn part_a_data_changes_only_at_the_expected_version() {
         expect("setData advances the version even if the data is the same", version, node.version);
     }
 
+    // A version wraps around after `i32::MAX`, and skips -1, which in a request means any version.
     for (version, next) in [(i32::MAX, i32::MIN), (-2, 0)] {
         let mut tree = with_versions(&service::tree(), version);
         expect_ok("setData succeeds at any version", "success", apply(&mut tree, set(path, "x", version)));
@@ -246,11 +292,14 @@ fn part_a_data_changes_only_at_the_expected_version() {
     }
 }
 
+/// Deletes /a/b and then /a. The last argument of `delete` is the version that the client expects, or -1 for
+/// any.
 #[test]
 fn part_a_only_a_node_without_children_is_deleted() {
     let mut tree = tree();
     created(&mut tree, plain("/a"));
     created(&mut tree, plain("/a/b"));
+
     expect(
         "a znode with children cannot be deleted",
         Err(Error::NotEmpty),
@@ -271,15 +320,20 @@ fn part_a_only_a_node_without_children_is_deleted() {
         Err(Error::NoNode),
         apply(&mut tree, delete("/a/b", -1)),
     );
+
+    // `cversion` counts the creations and deletions of children, here one of each. The failed delete above
+    // also took a zxid, so the successful one is the second to last transaction.
+    let delete_zxid = tree.zxid() - 1;
     let parent = stat(&tree, "/a");
     let describe = |children: i32, cversion: i32, pzxid: u64| {
         format!("/a has num_children {children}, cversion {cversion}, pzxid {pzxid}")
     };
     expect(
         "a delete updates the parent",
-        describe(0, 2, tree.zxid() - 1),
+        describe(0, 2, delete_zxid),
         describe(parent.num_children, parent.cversion, parent.pzxid),
     );
+
     expect(
         "a znode can be deleted after its last child",
         Ok(Response::Deleted),
@@ -287,15 +341,18 @@ fn part_a_only_a_node_without_children_is_deleted() {
     );
     expect("a deleted znode is gone", None, tree.nodes().get("/a"));
 
+    // /p is at version 0, and has an ephemeral child of `SESSION`.
     created(&mut tree, plain("/p"));
-    created(&mut tree, create("/p/mine", Kind::Ephemeral, false));
+    created(&mut tree, create("/p/mine", Kind::Ephemeral, NOT_SEQUENTIAL));
     expect_failure("BadVersion is reported before NotEmpty", &mut tree, delete("/p", 3), Error::BadVersion);
     expect_failure("a znode with a child cannot be deleted", &mut tree, delete("/p", 0), Error::NotEmpty);
     expect_failure("a delete fails without a parent", &mut tree, delete("/none/x", -1), Error::NoNode);
+
+    // A second session deletes that child. A session's id is the zxid that opened it.
     let other = tree.apply(at(0, 0, Change::OpenSession { timeout_ms: 1_000, password: [2; 16] })).zxid;
     let deleted = tree.apply(at(0, other, Change::One(delete("/p/mine", -1)))).result;
     expect("any session may delete an ephemeral znode", Ok(Response::Deleted), deleted);
-    let listed = &tree.sessions()[&1].ephemerals;
+    let listed = &tree.sessions()[&SESSION].ephemerals;
     expect_that("a deleted znode is removed from its owner's session", "no paths", listed.is_empty(), listed);
 
     // The data version of /p/changed is 2. Its other versions, and the data version of its parent, are 0.

@@ -23,8 +23,14 @@ use simnet::storage::Contents;
 use simnet::{Campaign, DiskOutcome, Random, StateMachine, Swarm, this_test};
 use std::time::Duration;
 
+/// The timeout of the sessions that are opened only to fill the log. None of them expires during its test.
+const TIMEOUT_MS: u32 = 10_000;
+
+/// Two sessions own ephemeral znodes, and are closed one after the other.
 #[test]
 fn part_b_session_takes_its_ephemeral_nodes_with_it() {
+    // A session's id is the zxid that opened it, so `tree()` opens session 1, and the next line session 2.
+    // The timeout does not matter, because only a server expires sessions, and this test has only a tree.
     let mut tree = tree();
     tree.apply(at(0, 0, Change::OpenSession { timeout_ms: 1, password: [1; 16] }));
     for (session, path) in [(1, "/a"), (2, "/b"), (1, "/c")] {
@@ -32,8 +38,11 @@ fn part_b_session_takes_its_ephemeral_nodes_with_it() {
         let result = tree.apply(at(0, session, create)).result;
         expect_ok("a session can create an ephemeral znode", &format!("{path} is created"), result);
     }
+
+    // Session 1 is closed, and loses /a and /c.
     let before = tree.zxid();
     let ended = close_session(&mut tree, 1);
+
     expect("closing a session takes one zxid", before + 1, tree.zxid());
     expect(
         "closing a session emits a Deleted event for each of its ephemeral znodes",
@@ -42,6 +51,8 @@ fn part_b_session_takes_its_ephemeral_nodes_with_it() {
     );
     let kept = tree.nodes().get("/b");
     expect_that("another session's ephemeral znode is kept", "/b exists", kept.is_some(), kept);
+
+    // `apply` sends its operation in session 1.
     let late = apply(&mut tree, plain("/late"));
     expect("a request in a closed session fails", Err(Error::SessionExpired), late);
 
@@ -51,7 +62,9 @@ fn part_b_session_takes_its_ephemeral_nodes_with_it() {
         let result = tree.apply(at(0, 2, Change::One(operation))).result;
         expect_ok("the paths of a closed session are free again", "the create succeeds", result);
     }
+
     let ended = close_session(&mut tree, 2);
+
     expect(
         "closing a session deletes its ephemeral znodes in order of path, whatever the ACLs allow",
         ["/a/x", "/a/y", "/b"].map(|path| event(EventType::Deleted, path)).to_vec(),
@@ -65,25 +78,32 @@ fn part_b_session_takes_its_ephemeral_nodes_with_it() {
         describe(1, ended.zxid),
         describe(parent.num_children, parent.pzxid),
     );
+
+    // No session has the id 0.
     expect("closing a session that does not exist does nothing", vec![], close_session(&mut tree, 0).events);
 
+    // A third session is closed without having created anything.
     let idle = tree.apply(at(0, 0, Change::OpenSession { timeout_ms: 1, password: [3; 16] })).zxid;
     close_session(&mut tree, idle);
     let open: Vec<u64> = tree.sessions().keys().copied().collect();
     expect("a session without ephemeral znodes is closed too (the open sessions)", vec![], open);
 }
 
+/// Applies a multi whose second and third operations need the znode that its first one creates.
 #[test]
 fn part_b_multi_happens_as_a_whole() {
     let mut tree = tree();
     let operations = vec![plain("/a"), plain("/a/b"), set("/a", "new", 0)];
+
     let applied = tree.apply(at(0, 1, Change::Multi(operations)));
+
     expect_that(
         "each operation of a multi sees the effects of the earlier ones",
         "3 successful results",
         matches!(&applied.result, Ok(Response::Multi(results)) if results.len() == 3 && results.iter().all(Result::is_ok)),
         &applied.result,
     );
+    // `tree()` took zxid 1 to open its session.
     expect("a multi takes one zxid", 2, tree.zxid());
     expect(
         "a multi emits the events of its operations in order",
@@ -94,6 +114,8 @@ fn part_b_multi_happens_as_a_whole() {
         ],
         applied.events,
     );
+
+    // /a was updated once, and has the child /a/b.
     let describe = |version: i32, children: i32| format!("/a has version {version}, num_children {children}");
     let parent = stat(&tree, "/a");
     expect(
@@ -101,6 +123,7 @@ fn part_b_multi_happens_as_a_whole() {
         describe(1, 1),
         describe(parent.version, parent.num_children),
     );
+
     let empty = tree.apply(at(0, 1, Change::Multi(vec![]))).result;
     expect("an empty multi succeeds", Ok(Response::Multi(vec![])), empty);
 }
@@ -175,11 +198,16 @@ fn part_b_random_multis_agree_with_a_map() {
     }
 }
 
+/// Crashes the server after it has replied to a write. Each crash loses everything that was not synced.
 #[test]
 fn part_b_write_is_durable_before_its_answer() {
+    let first_connection = 1;
+    let second_connection = 2;
     let mut service = Service::start();
-    let granted = service.session(1);
-    let sent = service.write(1, plain("/a"));
+    let granted = service.session(first_connection);
+
+    let sent = service.write(first_connection, plain("/a"));
+
     let early: Vec<_> = sent.iter().filter(|sent| !sent.durable).map(|sent| &sent.message).collect();
     expect_that(
         "a reply is sent only after the log is synced",
@@ -187,6 +215,8 @@ fn part_b_write_is_durable_before_its_answer() {
         early.is_empty(),
         format_args!("sent without a sync: {early:?}"),
     );
+
+    // After a crash, the client resumes its session on a new connection, and finds /a.
     service.solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     let recovered = service.server().tree().nodes().get("/a");
     expect_that("an acknowledged create survives a crash", "/a exists", recovered.is_some(), recovered);
@@ -195,9 +225,15 @@ fn part_b_write_is_durable_before_its_answer() {
     expect(
         "a client can resume its session (by id) after a crash",
         Some(granted.session),
-        service.open(2, again).map(|granted| granted.session),
+        service.open(second_connection, again).map(|granted| granted.session),
     );
-    expect("creating /a again fails", Err(Error::NodeExists), answer(&service.write(2, plain("/a"))));
+    expect(
+        "creating /a again fails",
+        Err(Error::NodeExists),
+        answer(&service.write(second_connection, plain("/a"))),
+    );
+
+    // The second crash directly follows the create that failed.
     let before = service.server().tree().clone();
     service.solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     let rule = "a failed transaction is durable too, because its reply reveals its zxid";
@@ -208,6 +244,7 @@ fn part_b_write_is_durable_before_its_answer() {
 
 /// Crashes the server directly after each kind of change, including those that emit no event.
 fn check_every_change_is_durable() {
+    let connection = 1;
     let set_acl = Operation::SetAcl { path: "/a".to_string(), acl: acl::Acl::open(), version: -1 };
     let changes = [
         Change::One(set("/a", "", -1)),
@@ -219,11 +256,12 @@ fn check_every_change_is_durable() {
     ];
     for change in changes {
         let mut service = Service::start();
-        service.session(1);
-        let _ = service.write(1, create("/a", Kind::Ephemeral, false));
+        service.session(connection);
+        let _ = service.write(connection, create("/a", Kind::Ephemeral, false));
+        // The change gets a later timestamp than the create, and recovery must restore both.
         service.solo.advance(Duration::from_millis(7));
 
-        let _ = service.ask(1, Request::Write(change.clone()));
+        let _ = service.ask(connection, Request::Write(change.clone()));
 
         expect_durable(&format!("{change:?} survives a crash after its reply"), &mut service);
     }
@@ -233,26 +271,31 @@ fn check_every_change_is_durable() {
         let mut service = Service::start();
         let _ = service.solo.receive(service::CLIENT, Message::Disk { full });
 
-        service.session(1);
+        service.session(connection);
 
         expect_durable(&format!("a new session survives a crash (disk_full is {full})"), &mut service);
     }
 }
 
-/// Crashes the server twice, a little later, and checks that it recovers the same tree each time.
+/// Crashes the server twice, and checks that it recovers the same tree each time. The second crash shows that
+/// recovery itself loses nothing from storage.
 #[track_caller]
 fn expect_durable(rule: &str, service: &mut Service) {
     let before = service.server().tree().clone();
     for _ in 0..2 {
+        // Time passes, so that a recovery that uses the current time builds a different tree.
         service.solo.advance(Duration::from_millis(5));
         service.solo.crash_and_restart(DiskOutcome::LoseUnsynced);
         expect_same_tree(rule, &before, service.server().tree());
     }
 }
 
+/// Lowers `snapshot_after`, the log size in bytes above which a snapshot is due. Checks that the server
+/// recovers from its snapshots, and that it takes them exactly when they are due.
 #[test]
 fn part_b_snapshot_takes_the_place_of_the_log() {
-    // Crash after each number of writes, so that some crashes directly follow a snapshot.
+    // Crash after each number of writes, so that some crashes directly follow a snapshot. The log of
+    // 40 writes is several times as large as the limit of 300 bytes.
     for writes in 0..=40 {
         let mut service = Service::with(Settings { snapshot_after: 300, ..Settings::default() });
         service.session(1);
@@ -260,34 +303,43 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
         for round in 0..writes {
             let _ = service.write(1, set("/a", &round.to_string(), round));
         }
+
         let before = service.server().tree().clone();
         service.solo.crash_and_restart(DiskOutcome::LoseUnsynced);
+
         let rule = "recovery from the snapshot and the log restores the tree";
         expect_same_tree(rule, &before, service.server().tree());
     }
 
     // Restart the server 7 times, while the tree grows past `snapshot_after`. The disk is full in one of the
-    // incarnations.
+    // incarnations. The test counts `log_bytes` and `snapshot_bytes` itself, to predict each snapshot.
     let settings = Settings { snapshot_after: 1_000, ..Settings::default() };
     let mut contents = Contents::default();
     let mut log_bytes = 0;
     let mut snapshot_bytes = 0;
     for incarnation in 0..8 {
-        let mut server = Incarnation::start(&settings, contents, incarnation);
+        // The start time also serves as the incarnation number, so it increases with every restart.
+        let start_us = incarnation;
+        let mut server = Incarnation::start(&settings, contents, start_us);
         let is_full = incarnation == 4;
+        // The session that step 0 opens gets the next zxid as its id.
         let session = server.tree().zxid() + 1;
         server.deliver(Message::Disk { full: is_full });
-        // A full disk still allows sessions to be opened, so that incarnation opens enough to pass the limit.
-        for step in 0..if is_full { 200 } else { 12 } {
+
+        // An incarnation opens a session, and creates 11 znodes of 150 bytes, which together exceed
+        // `snapshot_after`. A full disk refuses creates, so that incarnation opens 200 sessions instead.
+        let steps = if is_full { 200 } else { 12 };
+        for step in 0..steps {
             let checkpoints = server.checkpoints;
             log_bytes += if step == 0 || is_full {
-                server.open(10_000);
-                at(0, 0, Change::OpenSession { timeout_ms: 10_000, password: [0; 16] }).size()
+                server.open(TIMEOUT_MS as i32);
+                at(0, 0, Change::OpenSession { timeout_ms: TIMEOUT_MS, password: [0; 16] }).size()
             } else {
                 let operation = creation("/item-", &[7; 150], Kind::Persistent, true);
                 server.write(operation.clone());
                 at(0, session, Change::One(operation)).size()
             };
+
             let is_due = log_bytes > settings.snapshot_after.max(snapshot_bytes) && !is_full;
             let describe = |taken: bool| {
                 let action = if taken { "a snapshot" } else { "no snapshot" };
@@ -309,17 +361,21 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
         contents = server.contents;
     }
 
-    let size = at(0, 0, Change::OpenSession { timeout_ms: 10_000, password: [0; 16] }).size();
+    // The log holds one transaction of `size` bytes. That is exactly at the first limit, and 1 byte above the
+    // second.
+    let size = at(0, 0, Change::OpenSession { timeout_ms: TIMEOUT_MS, password: [0; 16] }).size();
     for (snapshot_after, snapshots) in [(size, 0), (size - 1, 1)] {
         let settings = Settings { snapshot_after, ..Settings::default() };
         let mut server = Incarnation::start(&settings, Contents::default(), 0);
-        server.open(10_000);
+        server.open(TIMEOUT_MS as i32);
+
         let rule = format!(
             "a snapshot is taken only if the log ({size} bytes) is larger than `snapshot_after` ({snapshot_after})"
         );
         expect(rule, snapshots, server.checkpoints);
     }
 
+    // Restart after every transaction, and then only rarely, so that most counting happens between restarts.
     check_snapshots_with_restarts_every(1);
     check_snapshots_with_restarts_every(25);
 }
@@ -327,17 +383,19 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
 /// Opens 50 sessions, and restarts the server after every `period` of them. With a period of 1, some restarts
 /// find no snapshot, and others an empty log.
 fn check_snapshots_with_restarts_every(period: u64) {
-    let size = at(0, 0, Change::OpenSession { timeout_ms: 10_000, password: [0; 16] }).size();
+    let size = at(0, 0, Change::OpenSession { timeout_ms: TIMEOUT_MS, password: [0; 16] }).size();
+    // Each transaction has `size` bytes, so the first snapshot is due at the fourth.
     let settings = Settings { snapshot_after: 3 * size, ..Settings::default() };
     let mut server = Incarnation::start(&settings, Contents::default(), 0);
     let mut log_bytes = 0;
     let mut snapshot_bytes = 0;
 
     for step in 1..=50 {
+        // The disk is full for 12 transactions. A snapshot that becomes due then must wait until step 20.
         let is_full = (8..20).contains(&step);
         server.deliver(Message::Disk { full: is_full });
         let checkpoints = server.checkpoints;
-        server.open(10_000);
+        server.open(TIMEOUT_MS as i32);
 
         log_bytes += size;
         let is_due = log_bytes > settings.snapshot_after.max(snapshot_bytes) && !is_full;
@@ -353,13 +411,22 @@ fn check_snapshots_with_restarts_every(period: u64) {
             snapshot_bytes = server.tree().snapshot().len();
         }
         if step % period == 0 {
-            server = Incarnation::start(&settings, server.contents.clone(), step);
+            let start_us = step;
+            server = Incarnation::start(&settings, server.contents.clone(), start_us);
         }
     }
 }
 
+/// Three clients open sessions with a timeout of 4 s. One then sends nothing, one pings every second, and one
+/// loses its connection.
 #[test]
 fn part_b_session_expires_without_a_sign_of_life() {
+    // The server checks for expired sessions 4 times per tick of 2 s.
+    const CHECK_INTERVAL_MS: u32 = 2_000 / 4;
+    // A session is still open at exactly 4,000 ms, and expires at the check after that.
+    const EXPIRY_STEP: u32 = 4_000 / CHECK_INTERVAL_MS + 1;
+
+    // The clients use the connections 1, 2 and 3. `Gone` reports to the server that a connection has closed.
     let mut service = Service::start();
     let silent = service.session(1);
     let active = service.session(2);
@@ -367,15 +434,19 @@ fn part_b_session_expires_without_a_sign_of_life() {
     let _ = service.write(1, create("/silent", Kind::Ephemeral, false));
     let _ = service.write(2, create("/active", Kind::Ephemeral, false));
     let _ = service.solo.receive(service::CLIENT, Message::Gone { connection: 3 });
-    // Each step takes 500 ms, and the session timeout is 4 s. Only the client on connection 2 pings.
+
+    // Each step ends with one check by the server. The active client pings in every second step.
     for step in 0..20 {
         if step % 2 == 0 {
             let _ = service.ask(2, Request::Ping);
         }
+
         let sessions = service.server().tree().sessions();
-        let elapsed_ms = 500 * step;
+        let elapsed_ms = CHECK_INTERVAL_MS * step;
         let (rule, expected) = match step {
-            0..9 => ("a session stays open for its whole timeout, even without a connection", "open"),
+            0..EXPIRY_STEP => {
+                ("a session stays open for its whole timeout, even without a connection", "open")
+            }
             _ => ("every timed-out session expires at the next check", "expired"),
         };
         for (label, granted) in [("idle", &silent), ("disconnected", &disconnected)] {
@@ -384,8 +455,10 @@ fn part_b_session_expires_without_a_sign_of_life() {
                 |state| format!("the {label} session (timeout 4000 ms) is {state} after {elapsed_ms} ms");
             expect(rule, describe(expected), describe(state));
         }
+
         let _ = service.solo.fire_next_timer();
     }
+
     let sessions = service.server().tree().sessions();
     let open: Vec<_> = sessions.keys().collect();
     expect_that(
@@ -412,6 +485,7 @@ fn check_sessions_with_different_timeouts() {
     }
     let _ = service.solo.receive(service::CLIENT, Message::Disk { full: true });
 
+    // The server's timer fires every 500 ms. The check at 6,500 ms is the first after the longest timeout.
     for elapsed_ms in (500..=6_500).step_by(500) {
         let _ = service.solo.fire_next_timer();
 
@@ -462,18 +536,23 @@ fn part_b_malformed_request_affects_only_its_sender() {
     expect_ok("other clients are not affected", "/a is created", answer(&service.write(2, plain("/a"))));
 }
 
-/// Crashes the server between any two effects while clients keep writing. The monitor checks that every
-/// acknowledged transaction is recovered.
+/// Crashes the server between any two effects, while 3 clients update /config until it reaches version 20.
+/// The monitor checks that every acknowledged transaction is recovered (invariant 3).
 #[test]
 fn part_b_server_keeps_what_it_has_told() {
+    // `reaching` demands that each of these coverage goals is reached under at least one seed.
     Campaign::new(this_test!())
         .seeds(500)
         .reaching(&[situation::SERVER_RESTART, situation::RECONNECTED])
         .run(|trial| {
+            // The seed determines the storm: the network conditions and faults of this run.
             let mut random = Random::new(trial.seed, simnet::random::Purpose::Swarm);
             let roles = Roles { setters: 3, rounds: 20, ..Roles::none() };
+            // A `Swarm` lists the faults that a storm may contain. Here, no node but the server may crash.
             let swarm = Swarm { crashing: vec!["server".into()], ..roles.swarm() };
-            let length = Duration::from_millis(300);
-            TestCase::in_a_storm_of(&swarm, roles, length, &mut random).check_safety(trial)
+            let storm_length = Duration::from_millis(300);
+
+            // `check_safety` checks the invariants, but does not require the clients to finish.
+            TestCase::in_a_storm_of(&swarm, roles, storm_length, &mut random).check_safety(trial)
         });
 }

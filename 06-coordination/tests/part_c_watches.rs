@@ -218,6 +218,8 @@ fn part_c_persistent_watches_stay() {
     }
 }
 
+/// A watcher loses its connection, and misses five changes. On a new connection, it sends `SetWatches` with
+/// its watches and `seen`, the last zxid that it saw.
 #[test]
 fn part_c_returning_client_hears_what_it_missed() {
     let mut service = service();
@@ -226,6 +228,7 @@ fn part_c_returning_client_hears_what_it_missed() {
     }
     let seen = service.server().tree().zxid();
     let _ = service.ask(2, get("/a", true));
+
     // The watcher disconnects, and misses the following changes.
     let _ = service.solo.receive(service::CLIENT, Message::Gone { connection: 2 });
     for operation in
@@ -234,16 +237,23 @@ fn part_c_returning_client_hears_what_it_missed() {
         let lost = notified(&service.write(1, operation));
         expect("watches are removed when their connection closes", vec![], lost);
     }
+
+    // The watcher returns on connection 3. The server keeps no watches of a closed connection, and relies on
+    // the client's lists. So the test can use a new session, and list watches that it never set.
     service.open(3, Handshake { seen, timeout_ms: 4_000, ..Handshake::default() });
     let owned = |paths: &[&str]| paths.iter().map(|path| path.to_string()).collect();
     let saved = SavedWatches {
         seen,
+        // /a was updated, /gone was deleted, and /same is unchanged.
         data: owned(&["/a", "/gone", "/same"]),
+        // /new was created, and /never still does not exist.
         missing: owned(&["/new", "/never"]),
+        // /a got the child /a/e, /left was deleted, and /same is unchanged.
         children: owned(&["/a", "/left", "/same"]),
         ..SavedWatches::default()
     };
     let sent = service.ask(3, Request::SetWatches(saved));
+
     let mut missed: Vec<Event> = events(&sent).into_iter().map(|(_, event)| event).collect();
     missed.sort();
     expect(
@@ -258,6 +268,8 @@ fn part_c_returning_client_hears_what_it_missed() {
         missed,
     );
     expect_ok("setWatches succeeds", "a successful reply", answer(&sent));
+
+    // The three watches that missed nothing fire at the next change.
     for (operation, became, path) in [
         (set("/same", "1", -1), EventType::DataChanged, "/same"),
         (plain("/same/child"), EventType::ChildrenChanged, "/same"),
@@ -266,6 +278,8 @@ fn part_c_returning_client_hears_what_it_missed() {
         let later = notified(&service.write(1, operation));
         expect("watches that missed nothing are set again", vec![describe(3, &event(became, path))], later);
     }
+
+    // The other five watches are used up, so changes to their znodes fire nothing.
     for operation in [
         set("/a", "2", -1),
         plain("/a/f"),
@@ -278,7 +292,7 @@ fn part_c_returning_client_hears_what_it_missed() {
         expect("a watch that produced a missed event is not set again", vec![], later);
     }
 
-    // Only the data of /new changes, and only the children of /same.
+    // Only the data of /new changes, and only the children of /same. The client watches the opposite of each.
     let seen = service.server().tree().zxid();
     for operation in [set("/new", "2", -1), plain("/same/second")] {
         let _ = service.write(1, operation);
@@ -291,13 +305,16 @@ fn part_c_returning_client_hears_what_it_missed() {
     check_table_of_missed_events();
 }
 
-/// Restores watches on a missing znode, and on znodes whose `mzxid` and `pzxid` are below, at or above `seen`.
+/// Restores watches on a missing znode, and on znodes whose `mzxid` and `pzxid` are below, at or above
+/// `seen`.
 fn check_table_of_missed_events() {
     const SEEN: u64 = 10;
     let mut nodes = Nodes::default();
     let mut paths = vec!["/absent".to_string()];
     for mzxid in [SEEN + 1, SEEN, SEEN - 1] {
         for pzxid in [SEEN - 1, SEEN + 1, SEEN] {
+            // Only `mzxid` and `pzxid` decide the result. The other fields are made consistent with them: the
+            // lower zxid created the znode, and a higher one updated its data or created a child.
             // If both zxids are above `seen`, the znode was deleted and created again, so its version is 0.
             let mut node = Znode::default();
             node.czxid = mzxid.min(pzxid);
@@ -312,6 +329,7 @@ fn check_table_of_missed_events() {
     }
     paths.push("/also-absent".to_string());
 
+    // Put all paths in each list in turn, and then in two lists at once.
     let none = SavedWatches { seen: SEEN, ..SavedWatches::default() };
     for saved in [
         SavedWatches { data: paths.clone(), ..none.clone() },
@@ -319,8 +337,9 @@ fn check_table_of_missed_events() {
         SavedWatches { children: paths.clone(), ..none.clone() },
         SavedWatches { data: paths.clone(), children: paths.clone(), ..none.clone() },
     ] {
+        let connection = 1;
         let mut watches = Watches::default();
-        let missed = watches.take_up(1, saved.clone(), &nodes);
+        let missed = watches.take_up(connection, saved.clone(), &nodes);
 
         for path in &paths {
             let (expected_events, expected_watches) = restored(&saved, path, nodes.get(path));
@@ -335,8 +354,9 @@ fn check_table_of_missed_events() {
                 expected_events,
                 events.collect(),
             );
-            let set_again =
-                [WatchKind::Children, WatchKind::Data].into_iter().filter(|kind| watches.has(1, path, *kind));
+            let set_again = [WatchKind::Children, WatchKind::Data]
+                .into_iter()
+                .filter(|kind| watches.has(connection, path, *kind));
             let rule = format!("exactly the watches that missed nothing are set again ({details})");
             expect(rule, expected_watches, set_again.collect());
         }

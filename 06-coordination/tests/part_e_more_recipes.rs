@@ -1,4 +1,11 @@
 //! Part E: the double barrier, the queue and configuration, and then all recipes under random faults.
+//!
+//! An `Interleaving` runs one recipe in session 1, while the test plays the other clients. It takes the
+//! operations that build the initial tree, the other clients' writes, and a schedule for those writes:
+//!
+//! - With `Schedule::SLOW`, the other clients are slow: they make their next write only while the recipe waits
+//!   for an event. If they have none left, the recipe returns `Stop::NotYet`.
+//! - `Schedule::all()` also puts their writes between the recipe's requests, and loses a request or a reply.
 
 mod progress;
 mod service;
@@ -20,9 +27,11 @@ use simnet::rule::expect_that;
 use simnet::{Campaign, this_test};
 use std::collections::BTreeSet;
 
+/// Each of the three members of an open barrier calls `leave` in turn, in a run of its own.
 #[test]
 fn part_e_all_leave_the_double_barrier_together() {
-    // The other two members disappear in either order, as they do when their sessions expire.
+    // The other two members disappear in either order, as they do when their sessions expire. The names
+    // `a` and `b` sort before `ready`, which is not a member, and `s` sorts after it.
     let initial = ["/barrier", "/barrier/a", "/barrier/b", "/barrier/s", "/barrier/ready"].map(plain);
     for (me, first, second) in
         [("a", "b", "s"), ("a", "s", "b"), ("b", "a", "s"), ("b", "s", "a"), ("s", "a", "b"), ("s", "b", "a")]
@@ -31,6 +40,7 @@ fn part_e_all_leave_the_double_barrier_together() {
         for schedule in Schedule::all() {
             let mut zk = Interleaving::new(&initial, &others, schedule);
             let result = barrier::leave(&mut zk, "/barrier", me);
+
             let children = zk.children("/barrier");
             zk.expect(
                 "`leave` returns once no member's znode remains",
@@ -41,18 +51,21 @@ fn part_e_all_leave_the_double_barrier_together() {
         }
     }
 
-    // The only member may not delete its znode.
+    // The only member may not delete its znode, because the barrier does not grant DELETE.
     let initial =
         [granting("/barrier", acl::READ | acl::CREATE), plain("/barrier/a"), plain("/barrier/ready")];
     let mut zk = Interleaving::new(&initial, &[], Schedule::SLOW);
     let result = barrier::leave(&mut zk, "/barrier", "a");
     zk.expect("`leave` passes on errors", "NoAuth", result == Err(Stop::Error(Error::NoAuth)), result);
 
+    // In the simulator, 1 to 6 clients, depending on the seed, enter and leave without faults. `together` is
+    // the number of clients of the double barrier.
     Campaign::new(this_test!()).seeds(200).run(|trial| {
         let size = 1 + (trial.seed % 6) as u32;
         let case = TestCase::fault_free(Roles { together: size, ..Roles::none() });
         let mut sim = case.begin(trial);
         let done = case.run(&mut sim);
+
         if sim.violation().is_none() {
             expect_finished(&format!("all {size} clients leave the double barrier"), done, &sim);
             let first_left = sim.outputs().iter().position(|entry| entry.output == Output::Left);
@@ -76,13 +89,17 @@ fn queued(name: &str) -> Operation {
     creation(&format!("/queue/{name}"), &name.as_bytes()[name.len() - 1..], Kind::Persistent, false)
 }
 
-/// Lets the consumer t1 take an item, checks the item and its claim, and returns the item's name.
+/// Lets the consumer t1 take an item, checks the item and its claim, and calls `done`. Returns the item's
+/// name.
 fn take_and_finish(zk: &mut Interleaving) -> String {
     let result = queue::take(zk, "/queue", "t1");
     zk.expect("a consumer gets an item if there is one", "an item", result.is_ok(), &result);
     let item = result.expect("this was just checked");
+
+    // `queued` gave the item the last character of its name as data.
     let data = &item.name.as_bytes()[item.name.len().saturating_sub(1)..];
     zk.expect("an item has the producer's data", &format!("{data:?}"), item.data == data, &item);
+
     let claim = format!("taken-t1-{}", item.name);
     let claims = |zk: &Interleaving| -> Vec<String> {
         zk.children("/queue")
@@ -96,6 +113,8 @@ fn take_and_finish(zk: &mut Interleaving) -> String {
     let is_right =
         node.is_some_and(|node| node.life == Lifetime::Persistent && node.data.as_deref() == Some(data));
     zk.expect("a claim is persistent, and holds the item's data", &format!("{data:?}"), is_right, node);
+
+    // `done` removes the item for good, so it need no longer be queued or claimed.
     zk.invariant = None;
     let result = queue::done(zk, &item);
     zk.expect(
@@ -115,6 +134,7 @@ fn check_unusual_queue() {
     let claimed =
         [plain("/queue"), creation(&format!("/queue/taken-eu-1-{item}"), b"", Kind::Persistent, false)];
 
+    // The consumer's name contains a hyphen, which also separates the parts of a claim's name.
     for (details, initial) in [("is queued", &queued[..]), ("was claimed before a restart", &claimed[..])] {
         let mut zk = Interleaving::new(initial, &[], Schedule::SLOW);
         let result = queue::take(&mut zk, "/queue", "eu-1");
@@ -128,6 +148,7 @@ fn check_unusual_queue() {
 /// Checks that a consumer does not mistake `NoAuth` for the loss of an item to another consumer.
 fn check_refused_consumer() {
     let item = "/queue/item-0000000000";
+    // First the item does not grant READ, and then the queue does not grant DELETE.
     for (action, initial) in [
         ("read", [plain("/queue"), granting(item, acl::WRITE)]),
         ("delete", [granting("/queue", acl::READ | acl::CREATE), plain(item)]),
@@ -140,29 +161,38 @@ fn check_refused_consumer() {
     }
 }
 
+/// The consumer t1 takes an item: alone, in competition with another consumer, from an empty queue, and after
+/// a restart.
 #[test]
 fn part_e_each_item_goes_to_one_client() {
     let [first, second] = ["item-0000000001", "item-0000000002"];
     // The claim of the consumer t10 belongs neither to t1 nor to the queue.
     let empty = [plain("/queue"), queued("taken-t10-item-0000000000")];
     let full = [&empty[..], &[queued(first), queued(second)]].concat();
+
     for schedule in Schedule::all() {
+        // The consumer is alone. /queue always has 3 children: t10's claim, and each item or its claim.
         let mut zk = Interleaving::new(&full, &[], schedule);
         zk.invariant = Some(("an item is always either queued or claimed", |tree| {
             tree.nodes().children("/queue").count() == 3
         }));
         let name = take_and_finish(&mut zk);
         zk.expect("a consumer takes the oldest item", first, name == first, &name);
-        // Another consumer competes for the first item.
+
+        // Another consumer competes for the first item. The schedule decides who wins it, so t1 gets the
+        // first or the second item, but never the third.
         let three = [&full[..], &[queued("item-0000000003")]].concat();
         let mut zk = Interleaving::new(&three, &[delete(&format!("/queue/{first}"), -1)], schedule);
         let name = take_and_finish(&mut zk);
         let rule = "a consumer that loses the oldest item takes the next oldest";
         zk.expect(rule, &format!("{first} or {second}"), name == first || name == second, &name);
+
         // The consumer has to wait. Another one may take the first item that arrives.
         let others = [queued(first), delete(&format!("/queue/{first}"), -1), queued(second)];
         take_and_finish(&mut Interleaving::new(&empty, &others, schedule));
     }
+
+    // No item ever arrives. With `pauses_forever`, a consumer that waits with `pause` also gets `NotYet`.
     let mut zk = Interleaving::new(&empty, &[], Schedule::SLOW);
     zk.pauses_forever = true;
     let result = queue::take(&mut zk, "/queue", "t1");
@@ -173,6 +203,7 @@ fn part_e_each_item_goes_to_one_client() {
         &result,
     );
 
+    // t1 has restarted, and still has the claim for item 7.
     let restarted = [&full[..], &[queued("taken-t1-item-0000000007")]].concat();
     let mut zk = Interleaving::new(&restarted, &[], Schedule::SLOW);
     let name = take_and_finish(&mut zk);
@@ -182,13 +213,16 @@ fn part_e_each_item_goes_to_one_client() {
         name == "item-0000000007",
         &name,
     );
+
     check_unusual_queue();
     check_refused_consumer();
 
+    // In the simulator, `queue: 3` runs 3 producers and 3 consumers. Each producer offers 4 items: 12 in all.
     Campaign::new(this_test!()).seeds(200).run(|trial| {
         let case = TestCase::fault_free(Roles { queue: 3, rounds: 4, ..Roles::none() });
         let mut sim = case.begin(trial);
         let done = case.run(&mut sim);
+
         if sim.violation().is_none() {
             let taken: BTreeSet<&String> = sim
                 .outputs()
@@ -205,15 +239,16 @@ fn part_e_each_item_goes_to_one_client() {
 
 /// Changes the znode only while the follower waits, so that it has no reason to skip a version.
 fn check_slow_changes() {
+    // The znode starts with empty data at version 0. Each comment shows the call that the change causes.
     let others = [
-        set("/config", "same", -1),
-        set("/config", "same", -1),
-        set("/config", "", -1),
-        delete("/config", -1),
-        plain("/config"),
-        delete("/config", -1),
-        creation("/config", b"last", Kind::Persistent, false),
-        set("/config", "too late", -1),
+        set("/config", "same", -1),                            // 'same' at 1
+        set("/config", "same", -1),                            // 'same' at 2
+        set("/config", "", -1),                                // '' at 3
+        delete("/config", -1),                                 // none
+        plain("/config"),                                      // 'data' at 0, the data of `plain`
+        delete("/config", -1),                                 // none
+        creation("/config", b"last", Kind::Persistent, false), // 'last' at 0
+        set("/config", "too late", -1),                        // none: the follower has returned
     ];
     let mut zk =
         Interleaving::new(&[creation("/config", b"", Kind::Persistent, false)], &others, Schedule::SLOW);
@@ -235,15 +270,23 @@ fn check_slow_changes() {
     );
 }
 
+/// A follower of /config runs until it reads the data "last", while other clients create, update and delete
+/// the znode.
 #[test]
 fn part_e_followers_miss_no_last_change() {
     let create = plain("/config");
     let update = set("/config", "last", -1);
     let created_last = creation("/config", b"last", Kind::Persistent, false);
+
+    // Each row has the initial znodes, the other clients' writes, and the version that has the data "last".
     for (initial, others, version) in [
+        // The znode is missing, and is created with the last data.
         (vec![], vec![created_last.clone()], 0),
+        // It is missing, and is created and then updated twice.
         (vec![], vec![create.clone(), set("/config", "first", -1), update.clone()], 2),
+        // It exists, and is updated once.
         (vec![create.clone()], vec![update], 1),
+        // It exists, and is deleted and created again, which resets its version.
         (vec![create], vec![delete("/config", -1), created_last], 0),
     ] {
         for schedule in Schedule::all() {
@@ -253,6 +296,7 @@ fn part_e_followers_miss_no_last_change() {
                 seen.push((String::from_utf8_lossy(data).into_owned(), version));
                 data == b"last"
             });
+
             zk.expect(
                 "a follower reports the last data and version, even if the znode is missing for a while",
                 &format!("Ok, after on_change(\"last\", {version})"),
@@ -261,8 +305,10 @@ fn part_e_followers_miss_no_last_change() {
             );
         }
     }
+
     check_slow_changes();
 
+    // The znode grants WRITE but not READ.
     let mut zk = Interleaving::new(&[granting("/config", acl::WRITE)], &[], Schedule::SLOW);
     let result = group::follow_data(&mut zk, "/config", |_, _, _| true);
     zk.expect(
@@ -271,11 +317,15 @@ fn part_e_followers_miss_no_last_change() {
         result == Err(Stop::Error(Error::NoAuth)),
         result,
     );
+
+    // In the simulator, a setter updates /config up to version 5, and 3 clients follow it. Another 3 clients
+    // join a group, and follow its members with the provided `follow_members`.
     Campaign::new(this_test!()).seeds(200).run(|trial| {
         let case =
             TestCase::fault_free(Roles { setters: 1, followers: 3, members: 3, rounds: 5, ..Roles::none() });
         let mut sim = case.begin(trial);
         let done = case.run(&mut sim);
+
         if sim.violation().is_none() {
             expect_finished(
                 "every follower reads the last version, and every member sees the whole group",
@@ -287,11 +337,17 @@ fn part_e_followers_miss_no_last_change() {
     });
 }
 
+/// Each seed chooses the recipes, the number of clients, and a storm of random faults. No invariant may be
+/// violated, and every client must finish once the faults stop.
 #[test]
 fn part_e_every_recipe_ends_after_any_storm() {
+    // Over all seeds, each coverage goal must be reached at least once, and the last two this often: a
+    // session expires while its client reconnects, and a client sets a watch again after it has fired.
+    const MIN_OCCURRENCES: u64 = 50;
+
     Campaign::new(this_test!())
         .seeds(2_000)
         .reaching(&[situation::EXPIRED, situation::SERVER_RESTART, situation::RECONNECTED])
-        .reaching_often(50, &[situation::EXPIRED_WHILE_RECONNECTING, situation::WATCHED_AGAIN])
+        .reaching_often(MIN_OCCURRENCES, &[situation::EXPIRED_WHILE_RECONNECTING, situation::WATCHED_AGAIN])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }

@@ -7,10 +7,15 @@ use kademlia::id::Distance;
 use network::{expect_labeled, id, random_contacts};
 use simnet::rule::expect_that;
 
+/// Computes the distances between ids that differ in their first bytes, in their last byte, or anywhere.
 #[test]
 fn part_a_distance_is_the_exclusive_or_as_a_number() {
-    let cases =
-        [(&[0b0000_0101][..], &[0b0000_0110][..], 0b0000_0011u128 << 120), (&[0, 1], &[1, 0], 0x0101 << 112)];
+    // Each case has the first bytes of two ids, and the upper 128 bits of their distance. The shifts move the
+    // XOR of those bytes to the top of the `u128`.
+    let cases = [
+        (&[0b0000_0101][..], &[0b0000_0110][..], 0b0000_0011u128 << (128 - 8)),
+        (&[0, 1], &[1, 0], 0x0101 << (128 - 16)),
+    ];
     for (one, other, upper) in cases {
         let distance = id(one).distance(id(other));
         expect_labeled(
@@ -20,6 +25,8 @@ fn part_a_distance_is_the_exclusive_or_as_a_number() {
             hex(distance),
         );
     }
+
+    // These two ids differ only in the last of their 20 bytes.
     let mut last = Id::default();
     last.0[19] = 9;
     let distance = last.distance(Id::default());
@@ -34,6 +41,7 @@ fn part_a_distance_is_the_exclusive_or_as_a_number() {
     );
     let rule = "the distance between two ids is their XOR, as a big-endian integer";
     expect_labeled(rule, label, format!("{:040x}", 9), hex(distance));
+
     // Ids are big-endian, so 0x0100… is farther from 0 than 0x00ff….
     let near = id(&[0x00, 0xff]);
     let far = id(&[0x01, 0x00]);
@@ -45,6 +53,8 @@ fn part_a_distance_is_the_exclusive_or_as_a_number() {
         near < far,
         format_args!("distance(00ff…, 0) = {}, distance(0100…, 0) = {}", hex(near), hex(far)),
     );
+
+    // Pseudorandom ids are compared with an XOR that is computed byte by byte.
     for pair in random_contacts(20).windows(2) {
         let one = pair[0].id;
         let other = pair[1].id;
@@ -75,16 +85,19 @@ fn part_a_distance_is_a_metric() {
     }
 }
 
+/// Counts the leading bits that two ids have in common, for every position of their first difference.
 #[test]
 fn part_a_shared_bits_are_counted_from_the_first() {
     let mut last = Id::default();
     last.0[19] = 1;
+
+    // The common prefix with the id 0 consists of the leading zeros of the other id.
     let cases = [
-        (id(&[0x80]), 0),
-        (id(&[0x40]), 1),
-        (id(&[0x01]), 7),
-        (id(&[0, 0x80]), 8),
-        (id(&[0, 0x2f]), 10),
+        (id(&[0b1000_0000]), 0),
+        (id(&[0b0100_0000]), 1),
+        (id(&[0b0000_0001]), 7),
+        (id(&[0, 0b1000_0000]), 8),
+        (id(&[0, 0b0010_1111]), 8 + 2),
         (last, 159),
         (Id::default(), 160),
     ];
@@ -96,11 +109,15 @@ fn part_a_shared_bits_are_counted_from_the_first() {
             Id::default().shared_bits(other),
         );
     }
+
+    // `other` first differs from `me` in `bit`. Its last bit (159) always differs too, so that an answer that
+    // is based on the last difference is wrong.
     let me = Id::of("me");
     for bit in 0..160 {
         let mut other = me;
         other.0[19] ^= u8::from(bit < 159);
         other.0[bit / 8] ^= 0x80 >> (bit % 8);
+
         let label = format!("shared_bits({me}, {other})");
         expect_labeled("the first differing bit ends the common prefix", &label, bit, me.shared_bits(other));
     }

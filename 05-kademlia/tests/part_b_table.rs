@@ -25,7 +25,8 @@ fn member(number: u8) -> Contact {
     contact(number.into(), id(&[0x80, number]))
 }
 
-/// Returns a bucket that has seen the contacts 1 to `contacts`, one per second.
+/// Returns a bucket that has seen the contacts 1 to `contacts`, one per second. The first `K` are its entries,
+/// and later ones go into its replacement cache (`spares`).
 fn bucket(contacts: u8) -> Bucket {
     let mut bucket = Bucket::default();
     for number in 1..=contacts {
@@ -117,12 +118,16 @@ fn part_b_full_bucket_has_its_oldest_contact_checked_after_a_long_silence() {
     expect_contacts(rule, "spares", &[member(4), member(5)], bucket.spares());
 }
 
+/// Requests to the contacts of a full bucket time out, while it has replacements and after it has run out.
 #[test]
 fn part_b_silent_contact_makes_room_for_the_newest_spare() {
+    // The entries are 1, 2 and 3, and the replacements are 4 and 5.
     let mut bucket = bucket(5);
     bucket.failed(member(2).id, at(6));
     let rule = "a failed contact is evicted, and the newest replacement is added at the tail";
     expect_contacts(rule, "entries", &[member(1), member(3), member(5)], &contacts(&bucket));
+
+    // The last replacement, 4, fails. No replacement is then left for entry 1, which fails next.
     bucket.failed(member(4).id, at(7));
     bucket.failed(member(1).id, at(8));
     let rule = "a failed replacement is dropped, and without a replacement a failed contact stays";
@@ -133,6 +138,8 @@ fn part_b_silent_contact_makes_room_for_the_newest_spare() {
         bucket.entries()[0].silent,
         bucket.entries(),
     );
+
+    // The stale contact 1 sends a message.
     bucket.heard(member(1), at(9), K, QUIET);
     expect_that(
         "a stale contact that is seen again is no longer stale",
@@ -141,14 +148,19 @@ fn part_b_silent_contact_makes_room_for_the_newest_spare() {
         &bucket,
     );
 
+    // The entries are 1, 2 and 3, and the replacements are 4, 5 and 6. Contact 9 is unknown.
     let mut bucket = self::bucket(6);
     let before = bucket.clone();
     bucket.failed(member(9).id, at(7));
     expect_labeled("the failure of an unknown id changes nothing", "bucket", &before, &bucket);
+
+    // The middle replacement fails.
     bucket.failed(member(5).id, at(8));
     let rule = "the failure of a replacement removes only that replacement";
     expect_labeled(rule, "entries", before.entries(), bucket.entries());
     expect_contacts(rule, "spares", &[member(4), member(6)], bucket.spares());
+
+    // The first entry fails, while 4 and 6 are waiting.
     bucket.failed(member(1).id, at(9));
     let rule = "an eviction keeps the other entries in the order in which they were seen";
     expect_contacts(rule, "entries", &[member(2), member(3), member(6)], &contacts(&bucket));
@@ -314,17 +326,25 @@ fn part_b_bucket_agrees_with_a_model() {
     }
 }
 
+/// The node with the id 0 receives messages. Each sender's bucket is the number of leading zeros of its id.
 #[test]
 fn part_b_table_sorts_contacts_by_the_bits_that_they_share() {
     let mut table = Table::new(Id::default(), K, QUIET);
-    for (number, first) in [0x80, 0x40, 0x60, 0x01].into_iter().enumerate() {
+    // These ids belong in the buckets 0, 1, 1 and 7.
+    let first_bytes = [0b1000_0000, 0b0100_0000, 0b0110_0000, 0b0000_0001];
+    for (number, first) in first_bytes.into_iter().enumerate() {
         table.heard(contact(number as u32, id(&[first])), at(1));
     }
+
     let heard = table.heard(contact(9, Id::default()), at(1));
     expect_labeled("a node never adds its own id to its table", "heard(own id)", Heard::Known, heard);
     let sizes: Vec<usize> = table.buckets().iter().map(|bucket| bucket.entries().len()).collect();
     let rule = "a contact's bucket index is its common prefix length";
     expect_labeled(rule, "contacts per bucket", vec![1, 2, 0, 0, 0, 0, 0, 1], sizes);
+
+    // Bucket 0 already holds 0x80…, which was seen at 1 s. Member 1 sends two messages, member 2 fills the
+    // bucket (`K` is 3), and member 3 does not fit. When member 4 arrives at 700 s, 0x80… has not been seen for
+    // more than `QUIET` (600 s).
     let results = [(1, 1), (1, 2), (2, 2), (3, 2), (4, 700)]
         .map(|(number, seconds)| table.heard(member(number), at(seconds)));
     expect_labeled(
@@ -333,6 +353,8 @@ fn part_b_table_sorts_contacts_by_the_bits_that_they_share() {
         [Heard::Added, Heard::Known, Heard::Added, Heard::Spare, Heard::Doubted(contact(0, id(&[0x80])))],
         results,
     );
+
+    // This id differs from the node's only in the last bit.
     let mut neighbor = Id::default();
     neighbor.0[19] = 1;
     table.heard(contact(10, neighbor), at(701));
@@ -365,22 +387,30 @@ fn part_b_table_finds_the_k_nearest_contacts() {
     }
 }
 
+/// The contacts of a table become stale one after another, and `closest(target, requester)` is called in between.
 #[test]
 fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
+    // The target is the id of `near`, and `far` is farther from that target. The requester is the node itself.
     let mut table = Table::new(Id::default(), K, QUIET);
     let [near, far] = [member(1), contact(2, id(&[0x01]))];
     table.heard(near, at(1));
     table.heard(far, at(1));
+
+    // Only `far` stays live.
     table.failed(near.id, at(2));
     let got = table.closest(near.id, Id::default());
     expect_omitted("closest omits stale contacts while there is a live one", &[near], &got);
     expect_contacts("closest returns all live contacts if there are fewer than k", "closest()", &[far], &got);
+
+    // Now both contacts are stale.
     table.failed(far.id, at(2));
     let rule = "closest falls back to the stale contacts when there is no live one";
     let got = table.closest(near.id, Id::default());
     expect_that(rule, "the stale contacts", !got.is_empty(), &got);
     let stale_order = "without a live contact, closest returns the k closest stale ones, closest first";
     expect_contacts(stale_order, "closest()", &[near, far], &got);
+
+    // An hour later, `near` sends a message, and `far` is still stale.
     table.heard(near, Time::ZERO + HOUR);
     expect_labeled(
         "stale contacts are still in the table an hour later",
@@ -396,6 +426,9 @@ fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
     for contact in all.iter() {
         let _ = table.heard(*contact, at(1));
     }
+
+    // The 3 closest contacts become stale, and the other 3 stay live. The requester's id is 0, like the target,
+    // so the requester is none of the contacts.
     for contact in all[..3].iter() {
         table.failed(contact.id, at(2));
     }
@@ -408,6 +441,8 @@ fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
         &all[3..],
         &got,
     );
+
+    // Two more become stale. The only live contact is the farthest, `all[5]`, and it is the requester.
     for contact in all[3..5].iter() {
         table.failed(contact.id, at(2));
     }
@@ -416,6 +451,8 @@ fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
     let rule = "if the only live contact is the requester, closest falls back to the stale contacts";
     expect_that(rule, "the k closest stale contacts", !got.is_empty(), &got);
     expect_contacts(stale_order, "closest()", &all[..3], &got);
+
+    // All 6 are stale. The requester is the closest, `all[0]`, so the result is the 3 that follow it.
     table.failed(all[5].id, at(2));
     let got = table.closest(target, all[0].id);
     expect_omitted("a stale requester is omitted too", &all[..1], &got);

@@ -29,21 +29,34 @@ fn expect_over(rule: &str, expected: bool, lookup: &Lookup) {
     expect_labeled(rule, "is_over()", expected, lookup.is_over());
 }
 
+/// A lookup starts with 4 candidates and room for 2 queries. Queries are then answered, time out or become slow.
 #[test]
 fn part_c_lookup_asks_the_nearest_first_and_keeps_alpha_under_way() {
-    let mut lookup = Lookup::new(Id::default(), 5, 2, vec![near(40), near(10), near(30), near(20)]);
+    let k = 5;
+    let alpha = 2;
+    let mut lookup = Lookup::new(Id::default(), k, alpha, vec![near(40), near(10), near(30), near(20)]);
+
     expect_queries(
         "a lookup starts by querying the alpha closest candidates",
         &[near(10), near(20)],
         &mut lookup,
     );
     expect_queries("at most alpha queries are in flight", &[], &mut lookup);
+
+    // 20 replies with two closer nodes, while the query to 10 is still in flight.
     lookup.answered(near(20).id, vec![near(5), near(15)]);
     expect_queries("each reply frees a slot for the closest unqueried candidate", &[near(5)], &mut lookup);
+
+    // The query to 10 times out.
     lookup.failed(near(10).id);
     expect_queries("a timeout frees a slot for the closest unqueried candidate", &[near(15)], &mut lookup);
+
+    // `passed_over` reports that 5 is slow: half of its timeout has passed without a reply.
     lookup.passed_over(near(5).id);
     expect_queries("a slow candidate frees its slot, and is not queried again", &[near(30)], &mut lookup);
+
+    // The initial candidates are at hop 1. 20 has returned 5 and 15, which are at hop 2. Now 15 returns 1,
+    // which is at hop 3, and 40, which is already known and stays at hop 1.
     lookup.answered(near(15).id, vec![near(1), near(40)]);
     let hops: Vec<(u8, u8)> =
         lookup.candidates().map(|candidate| (candidate.contact.id.0[0], candidate.hop)).collect();
@@ -53,22 +66,32 @@ fn part_c_lookup_asks_the_nearest_first_and_keeps_alpha_under_way() {
         vec![(1, 3), (5, 2), (10, 1), (15, 2), (20, 1), (30, 1), (40, 1)],
         hops,
     );
+
+    // 99 was never a candidate.
     let before = lookup.clone();
     lookup.answered(near(99).id, vec![near(2)]);
     expect_labeled("a reply from a node that is not a candidate changes nothing", "lookup", before, lookup);
 }
 
+/// A lookup starts with the candidates 10, 20, …, 80, and receives alpha replies in a row that make no progress,
+/// because they contain no node that is closer than all known ones.
 #[test]
 fn part_c_lookup_asks_the_rest_at_once_after_a_round_in_vain() {
+    let k = 8;
+    let alpha = 2;
     let known = (1..=8).map(|distance| near(distance * 10)).collect();
-    let mut lookup = Lookup::new(Id::default(), 8, 2, known);
-    lookup.to_ask();
+    let mut lookup = Lookup::new(Id::default(), k, alpha, known);
+    lookup.to_ask(); // Queries 10 and 20.
+
+    // This is the first reply without progress.
     lookup.answered(near(10).id, vec![near(90)]);
     expect_queries(
         "after fewer than alpha replies without progress, the limit is still alpha",
         &[near(30)],
         &mut lookup,
     );
+
+    // This is the second one. The query to 30 is still in flight.
     lookup.answered(near(20).id, vec![]);
     let rest = [near(40), near(50), near(60), near(70), near(80)];
     expect_queries(
@@ -77,15 +100,21 @@ fn part_c_lookup_asks_the_rest_at_once_after_a_round_in_vain() {
         &mut lookup,
     );
     expect_over("a round without progress does not end a lookup", false, &lookup);
+
+    // This reply is progress. The 5 queries to 40, …, 80 are still in flight, so there is no room for another.
     lookup.answered(near(30).id, vec![near(1), near(2), near(3)]);
     expect_queries("progress restores the limit of alpha queries in flight", &[], &mut lookup);
 
     // The closest candidate fails, and both replies contain a node that is closer than all the others.
+    // Neither node is closer than the failed 10. The k closest that have not failed are then 12, 15, 20, 30 and
+    // 40, of which 20 and 30 have replied.
+    let k = 5;
     let known = (1..=8).map(|distance| near(distance * 10)).collect();
-    let mut lookup = Lookup::new(Id::default(), 5, 2, known);
-    lookup.to_ask();
+    let mut lookup = Lookup::new(Id::default(), k, alpha, known);
+    lookup.to_ask(); // Queries 10 and 20.
     lookup.failed(near(10).id);
-    lookup.to_ask();
+    lookup.to_ask(); // Queries 30.
+
     lookup.answered(near(20).id, vec![near(15)]);
     lookup.answered(near(30).id, vec![near(12), near(10)]);
     expect_queries(
@@ -99,50 +128,77 @@ fn part_c_lookup_asks_the_rest_at_once_after_a_round_in_vain() {
 
 /// Looks up the id ff00…, so that the order of the ids is the reverse of the order of their distances.
 fn check_progress_is_measured_by_distance() {
+    let k = 8;
+    let alpha = 2;
     let at_distance = |distance: u8| contact(distance.into(), id(&[!distance]));
     let known = (1..=8).map(|distance| at_distance(distance * 10)).collect();
-    let mut lookup = Lookup::new(id(&[0xff]), 8, 2, known);
-    lookup.to_ask();
+    let mut lookup = Lookup::new(id(&[0xff]), k, alpha, known);
+    lookup.to_ask(); // Queries 10 and 20.
     lookup.answered(at_distance(10).id, vec![]);
-    lookup.to_ask();
+    lookup.to_ask(); // Queries 30.
 
+    // Only the middle contact of this reply is progress. The query to 30 is still in flight.
     lookup.answered(at_distance(20).id, vec![at_distance(90), at_distance(5), at_distance(95)]);
     let rule = "a reply is progress if any one of its contacts is closer to the target than every candidate";
     expect_queries(rule, &[at_distance(5)], &mut lookup);
+
+    // This is the first reply without progress since then.
     lookup.answered(at_distance(5).id, vec![at_distance(100)]);
     expect_queries("progress resets the count of replies without progress", &[at_distance(40)], &mut lookup);
+
+    // This is the second one. The k closest are now 5, 10, 20, …, 70, so 80 is not queried.
     lookup.answered(at_distance(30).id, vec![at_distance(110)]);
     let rule = "contacts that are farther from the target are no progress, whatever their ids";
     expect_queries(rule, &[50, 60, 70].map(at_distance), &mut lookup);
 }
 
+/// Two of the 3 closest candidates reply. The third becomes slow and then fails, so the fourth takes its place.
 #[test]
 fn part_c_lookup_ends_when_the_k_nearest_have_answered() {
-    let mut lookup = Lookup::new(Id::default(), 3, 3, vec![near(10), near(20), near(30), near(40)]);
-    lookup.to_ask();
+    let k = 3;
+    let alpha = 3;
+    let mut lookup = Lookup::new(Id::default(), k, alpha, vec![near(10), near(20), near(30), near(40)]);
+    lookup.to_ask(); // Queries 10, 20 and 30.
+
     lookup.answered(near(10).id, vec![]);
     lookup.answered(near(20).id, vec![]);
     expect_over("a lookup waits for all of the k closest candidates", false, &lookup);
+
+    // The query to 30 is unanswered after half of its timeout (`passed_over`), and then times out.
     lookup.passed_over(near(30).id);
     expect_over("a lookup waits for a slow candidate, which may still reply", false, &lookup);
     lookup.failed(near(30).id);
     expect_over("the next candidate replaces a failed one among the k closest", false, &lookup);
     expect_queries("the candidate that replaces a failed one is queried", &[near(40)], &mut lookup);
+
+    // 40 returns the failed 30, the known 10, and 50, which is not among the k closest.
     lookup.answered(near(40).id, vec![near(30), near(10), near(50)]);
     expect_queries("a failed candidate is not queried again when a reply contains it", &[], &mut lookup);
     expect_over("a lookup ends when the k closest live candidates have replied", true, &lookup);
     let rule = "the result is the k closest candidates that have replied";
     expect_contacts(rule, "found()", &[near(10), near(20), near(40)], &lookup.found());
 
-    let mut lookup = Lookup::new(Id::default(), 2, 2, vec![near(10), near(20)]);
-    lookup.to_ask();
+    // 20 never replies, but the closer 5 displaces it from the k closest. 5 is slow at first, and its late
+    // reply still counts.
+    let k = 2;
+    let alpha = 2;
+    let mut lookup = Lookup::new(Id::default(), k, alpha, vec![near(10), near(20)]);
+    lookup.to_ask(); // Queries 10 and 20.
     lookup.answered(near(10).id, vec![near(5)]);
-    lookup.to_ask();
+    lookup.to_ask(); // Queries 5.
     lookup.passed_over(near(5).id);
     lookup.answered(near(5).id, vec![]);
     expect_over("a lookup does not wait for a query that is no longer among the k closest", true, &lookup);
-    expect_over("a lookup without candidates is complete", true, &Lookup::new(Id::default(), 3, 3, vec![]));
-    let mut lookup = Lookup::new(Id::default(), 3, 3, vec![near(10)]);
+
+    // One lookup has no candidate at all, and the only candidate of another fails.
+    let k = 3;
+    let alpha = 3;
+    expect_over(
+        "a lookup without candidates is complete",
+        true,
+        &Lookup::new(Id::default(), k, alpha, vec![]),
+    );
+    let mut lookup = Lookup::new(Id::default(), k, alpha, vec![near(10)]);
     lookup.to_ask();
     lookup.failed(near(10).id);
     expect_over("a lookup whose candidates have all failed is complete", true, &lookup);
@@ -373,22 +429,32 @@ fn part_c_lookup_finds_the_k_nearest_of_a_thousand_nodes() {
     }
 }
 
+/// A third of 1,000 nodes are dead but still in the routing tables, and 167 live nodes each look up a key.
 #[test]
 fn part_c_lookup_finds_its_way_past_dead_nodes() {
+    let k = 8;
     let all = random_contacts(1_000);
-    let tables = tables(&all, 8);
+    let tables = tables(&all, k);
+    // The nodes 1, 4, 7, … are dead. The initiators are the 167 nodes 0, 6, 12, …, so none of them is dead.
     let dead: BTreeSet<Id> = all.iter().skip(1).step_by(3).map(|contact| contact.id).collect();
+
+    // Dead contacts take up about a third of each reply, so a lookup may not learn of all k closest live nodes.
+    // It counts as exact if it finds the closest k / 2.
     let mut exact = 0;
     for (number, from) in all.iter().step_by(6).enumerate() {
         let target = Id::of(format!("key {number}"));
         let alive: Vec<Contact> =
             all.iter().filter(|other| other.id != from.id && !dead.contains(&other.id)).copied().collect();
-        let (found, _) = run_lookup(&tables, &dead, from.id, target, 8);
+
+        let (found, _) = run_lookup(&tables, &dead, from.id, target, k);
+
         let dead_found: Vec<Contact> =
             found.iter().filter(|contact| dead.contains(&contact.id)).copied().collect();
         expect_contacts("a lookup's result contains no dead node", "dead nodes in found()", &[], &dead_found);
-        exact += usize::from(found.starts_with(&k_closest(&alive, target, 4)));
+        exact += usize::from(found.starts_with(&k_closest(&alive, target, k / 2)));
     }
+
+    // A few lookups may miss even those, if the replies happen to contain many dead contacts.
     expect_that(
         "with 1/3 of the nodes dead, lookups find the 4 closest live nodes",
         "in at least 160 of 167 lookups",

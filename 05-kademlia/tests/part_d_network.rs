@@ -52,6 +52,7 @@ fn looked_up_buckets(me: Id, sent: Vec<Sent<Message>>) -> Vec<usize> {
     buckets
 }
 
+/// A node with the id 0 has just received the `Pong` of its bootstrap node, and continues to join.
 #[test]
 fn part_d_joining_node_looks_for_itself() {
     let (mut solo, sent) = joining();
@@ -63,35 +64,45 @@ fn part_d_joining_node_looks_for_itself() {
     );
 
     // That query becomes slow and then times out, so the node pings its bootstrap node again.
+    // The query's timer, `Timer::Answer`, fires once for each of these two events.
+    let no_live_contacts: &[Contact] = &[];
     let timeout = Timer::Answer(rpc_id(&sent[0]));
-    fire_until(&mut solo, &[], &timeout);
-    let pings = fire_until(&mut solo, &[], &timeout);
+    fire_until(&mut solo, no_live_contacts, &timeout);
+    let pings = fire_until(&mut solo, no_live_contacts, &timeout);
     let ping = pings.first().expect("a node whose lookup has failed should join again");
     let sent = solo.receive(ping.to, Message::Pong { rpc: rpc_id(&ping.message), me: seed().id });
 
+    // Only the node's own id has all `Id::BITS` bits in common with it.
     let label = "common prefix of each FindNode target with the node's id";
     let rule = "a node looks up its own id each time that it joins";
     expect_labeled(rule, label, vec![Id::BITS], looked_up_buckets(Id::default(), sent));
 
-    // The first node of a network has no bootstrap node. Two others contact it.
+    // The first node of a network has no bootstrap node. Two others, with arbitrary ids, contact it.
+    // Its first contact starts `Timer::Join`, and the node continues to join when that timer fires.
+    let no_seeds: &[u32] = &[];
     let me = Id::of("me");
-    let (mut solo, _) = peer_with_id(me, &[], settings());
+    let (mut solo, _) = peer_with_id(me, no_seeds, settings());
     introduce(&mut solo, contact(1, id(&[0x0f])));
     introduce(&mut solo, contact(2, id(&[0xf0])));
-    let sent = fire_until(&mut solo, &[], &Timer::Join);
+    let sent = fire_until(&mut solo, no_live_contacts, &Timer::Join);
 
     let rule = "the first node of a network looks up its own id once others have joined";
     expect_labeled(rule, label, vec![Id::BITS], looked_up_buckets(me, sent));
 }
 
+/// The bootstrap node never replies, while 20 timers of the joining node fire.
 #[test]
 fn part_d_joining_node_asks_until_a_seed_answers() {
     let (mut solo, _) = peer(&[1], settings());
+
     let mut pings = 0;
     for _ in 0..20 {
         let (_, sent) = solo.fire_next_timer().expect("a node that has not joined should have a retry timer");
         pings += sent.iter().filter(|sent| matches!(sent.message, Message::Ping { .. })).count();
     }
+
+    // Each attempt takes two timers, the timeout of a ping and the delay before the next, so 20 timers give
+    // about 10 pings. The check requires half of those.
     let rule = "a node keeps pinging a bootstrap node that does not reply";
     expect_that(rule, "at least 5 pings", pings >= 5, format_args!("{pings} pings"));
 }
@@ -104,8 +115,10 @@ fn joined() -> (Solo<Node>, Vec<Message>) {
     (solo, sent.into_iter().map(|sent| sent.message).collect())
 }
 
+/// A joining node has completed the lookup of its own id. Each scene puts its closest neighbor in another bucket.
 #[test]
 fn part_d_joining_node_looks_into_each_farther_bucket() {
+    // The only neighbor is the bootstrap node. Its id 0x0f… has 4 leading zeros, so it is in bucket 4.
     let (_, sent) = joined();
     let mut shared: Vec<usize> =
         targets(&sent).iter().map(|target| Id::default().shared_bits(*target)).collect();
@@ -118,10 +131,14 @@ fn part_d_joining_node_looks_into_each_farther_bucket() {
     let nodes = vec![contact(2, id(&[0x02]))];
     let sent = solo.receive(NodeId(1), Message::Nodes { rpc: rpc_id(&sent[0]), nodes });
     let refreshes = solo.receive(NodeId(2), Message::Nodes { rpc: rpc_id(&sent[0].message), nodes: vec![] });
+
     let messages: Vec<Message> = refreshes.iter().map(|sent| sent.message.clone()).collect();
     let distinct: BTreeSet<Id> = targets(&messages).into_iter().collect();
+    // The node's id is 0, so the largest target is in bucket 0. Reversing the sorted ids sorts them by bucket.
     let shared: Vec<usize> = distinct.iter().rev().map(|target| Id::default().shared_bits(*target)).collect();
     expect_labeled(rule, "refreshed buckets", vec![0, 1, 2, 3, 4, 5], shared);
+
+    // Each of those refreshes completes without finding a new node.
     for request in refreshes {
         let sent = solo.receive(request.to, Message::Nodes { rpc: rpc_id(&request.message), nodes: vec![] });
         let sent: Vec<Message> = sent.into_iter().map(|sent| sent.message).collect();
@@ -145,6 +162,7 @@ fn part_d_joining_node_looks_into_each_farther_bucket() {
         let sent = serve(&mut solo, &[neighbor], pings);
         expect_labeled(rule, &label, &expected, &looked_up_buckets(me, sent));
 
+        // The node restarts with its disk intact, and joins again.
         let pings = solo.crash_and_restart(DiskOutcome::Keep);
         let sent = serve(&mut solo, &[neighbor], pings);
         let rule = "a restarted node joins with the same lookups as a new one";
@@ -157,6 +175,7 @@ fn part_d_joining_node_looks_into_each_farther_bucket() {
 /// Bucket 0 is full when the node joins, and its closest neighbor is in bucket 2.
 fn check_that_a_full_bucket_is_refreshed() {
     let (mut solo, pings) = peer(&[1], settings());
+    // 0x20… is the bootstrap node, in bucket 2. The other 3 contacts fill bucket 0, because k is 3.
     let mut live = vec![contact(1, id(&[0x20]))];
     for (node, first_byte) in [(2, 0x81), (3, 0x82), (4, 0x83)] {
         let far = contact(node, id(&[first_byte]));
@@ -243,6 +262,9 @@ fn part_d_quiet_bucket_is_refreshed_after_an_hour() {
 }
 
 /// Counts the running nodes whose 5 closest contacts are exactly the 5 closest running nodes.
+///
+/// It compares fewer than k = 8, because being close is not mutual: a node that joins later contacts its own
+/// closest nodes, and may miss a node for which it is the seventh or eighth closest.
 fn well_informed(sim: &Sim<Node>, nodes: u32) -> usize {
     let members = members(sim, nodes);
     let all: Vec<Contact> = members.iter().map(|(node, peer)| contact(node.0, peer.id())).collect();
@@ -253,11 +275,14 @@ fn well_informed(sim: &Sim<Node>, nodes: u32) -> usize {
     members.iter().filter(|(_, peer)| knows(peer.id(), peer.table().closest(peer.id(), peer.id()))).count()
 }
 
+/// 200 nodes join one after another, and each routing table is then compared with the whole network.
 #[test]
 fn part_d_each_of_200_nodes_gets_to_know_its_neighbours() {
     for seed in 0..5 {
         let (sim, _) = settled_network(200, seed, network::sparse());
+
         expect_no_violation(&sim);
+        // No hourly refresh has run yet, so 5% of the nodes may still lack a neighbor that joined after them.
         let informed = well_informed(&sim, 200);
         let rule = format!("after joining, a node knows its 5 closest neighbors (seed {seed})");
         expect_that(
@@ -269,26 +294,40 @@ fn part_d_each_of_200_nodes_gets_to_know_its_neighbours() {
     }
 }
 
+/// Half of 200 nodes crash for good, and the survivors have one refresh interval to repair their tables.
 #[test]
 fn part_d_network_forgets_the_dead() {
-    let (mut sim, _) = settled_network(200, 1, network::sparse());
+    let random_seed = 1;
+    let (mut sim, _) = settled_network(200, random_seed, network::sparse());
+
+    // The 99 nodes 2, 4, …, 198 crash. The 100 odd nodes and the bootstrap node 0 survive.
     for node in (2..200).step_by(2) {
         sim.crash(NodeId(node), DiskOutcome::Wipe);
     }
-    sim.run_for(HOUR + 30 * SECOND);
+    let time_for_lookups = 30 * SECOND;
+    sim.run_for(HOUR + time_for_lookups);
+
     expect_no_violation(&sim);
+    // One round of refreshes need not repair every table, so about a tenth of the survivors may be wrong.
     let informed = well_informed(&sim, 200);
     let rule = "an hour after half of the nodes crashed, a survivor knows its 5 closest live neighbors";
     expect_that(rule, "at least 90 of 101 nodes", informed >= 90, format_args!("{informed} of 101 nodes"));
 }
 
+/// One of 60 nodes is cut off until all its contacts are stale, and then has one refresh interval to reconnect.
 #[test]
 fn part_d_node_returns_after_a_long_isolation() {
-    let (mut sim, _) = settled_network(60, 2, network::sparse());
+    let random_seed = 2;
+    let (mut sim, _) = settled_network(60, random_seed, network::sparse());
+
+    // A node pings all its contacts about once an hour, so in 3 hours requests to each of them time out.
     let cut = sim.begin(Fault::Isolate { node: "n7".into() });
     sim.run_for(3 * HOUR);
     sim.end(cut);
-    sim.run_for(HOUR + 30 * SECOND);
+    let time_for_lookups = 30 * SECOND;
+    sim.run_for(HOUR + time_for_lookups);
+
+    // 10 live contacts are more than a single bucket or a single reply can hold, because k is 8.
     let known = sim.process(NodeId(7)).map(|node| match node {
         Node::Peer(peer) => peer
             .table()

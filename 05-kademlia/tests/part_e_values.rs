@@ -170,6 +170,7 @@ fn check_every_pair_of_values() {
     }
 }
 
+/// One node answers `Store` and `FindValue`: first for values that are 0, false or empty, then for ordinary ones.
 #[test]
 fn part_e_node_keeps_values_that_look_like_nothing() {
     for value in [Value::Int(0), Value::Bool(false), Value::from(""), Value::Bytes(vec![]), Value::Float(0)] {
@@ -177,6 +178,7 @@ fn part_e_node_keeps_values_that_look_like_nothing() {
         let me = id(&[1]);
         let key = Id::of("key");
         let rpc = Id::of("request");
+
         let sent =
             solo.receive(NodeId(1), Message::Store { rpc, me, key, value: value.clone(), lives: HOUR });
         expect_labeled(
@@ -185,6 +187,7 @@ fn part_e_node_keeps_values_that_look_like_nothing() {
             vec![(NodeId(1), Message::Stored { rpc })],
             replies(sent),
         );
+
         let sent = solo.receive(NodeId(1), Message::FindValue { rpc, me, key });
         expect_labeled(
             "a stored value is found with its remaining TTL, even if it is 0, false or empty",
@@ -194,6 +197,7 @@ fn part_e_node_keeps_values_that_look_like_nothing() {
         );
     }
 
+    // Node 1 stores a value for an hour on a new node. `asker` is the id that `store` gives to node 1.
     let (mut solo, _) = peer(&[], settings());
     let key = id(&[0x80]);
     let rpc = Id::of("find");
@@ -206,13 +210,20 @@ fn part_e_node_keeps_values_that_look_like_nothing() {
         is_durable,
         &sent,
     );
+
+    // Node 1 then sends an older copy, which expires after only a second.
     let acknowledged = vec![(NodeId(1), Message::Stored { rpc: Id::of("store") })];
     let rule = "a Store is acknowledged even if the node has a newer value";
     expect_labeled(rule, "replies", acknowledged, replies(store(&mut solo, key, "old", SECOND)));
+
+    // The next timer is a maintenance timer that is due within seconds, so most of the value's hour remains.
     let (passed, ..) = tick(&mut solo);
     let found = vec![(NodeId(1), Message::Found { rpc, value: "new".into(), lives: HOUR - passed })];
     let sent = solo.receive(NodeId(1), Message::FindValue { rpc, me: asker, key });
     expect_labeled("`Found` carries the TTL that remains", "replies", found, replies(sent));
+
+    // Node 1 asks for the key 0x40…, which has no value. The reply omits node 1, and lists 0x41… (at distance
+    // 0x01…) before 0x20… (at distance 0x60…).
     let others = [contact(2, id(&[0x41])), contact(3, id(&[0x20]))];
     for contact in others.iter() {
         introduce(&mut solo, *contact);
@@ -239,6 +250,7 @@ fn check_find_value_far_from_the_key() {
     let rule = "a node without the value and without contacts replies with an empty list";
     expect_find_value(rule, &mut solo, key, Message::Nodes { rpc, nodes: vec![] });
 
+    // The node publishes a value on 3 closer nodes, and k is 3.
     let replicas = [contact(1, id(&[0x81])), contact(2, id(&[0x82])), contact(3, id(&[0x83]))];
     for replica in replicas {
         introduce(&mut solo, replica);
@@ -249,6 +261,7 @@ fn check_find_value_far_from_the_key() {
     let rule = "a publisher that is no replica does not return its value, which may have been updated";
     expect_find_value(rule, &mut solo, key, not_found.clone());
 
+    // The node receives a cached copy.
     let value = Value::from("cached");
     let lives = Duration::from_millis(500);
     solo.receive(CLIENT, Message::Store { rpc, me: Id::CLIENT, key, value: value.clone(), lives });
@@ -265,20 +278,24 @@ fn check_find_value_far_from_the_key() {
 /// receiver and the TTL of each `Store` that the node then sends.
 fn cached_copies(named: Vec<Contact>) -> Vec<(NodeId, Duration)> {
     let (mut solo, _) = peer(&[], Settings { alpha: 3, ..settings() });
+    // The distances of the nodes 1, 2 and 3 to the key are 0x10…, 0x20… and 0x30….
     for (number, first) in [(1, 0x90), (2, 0xa0), (3, 0xb0)] {
         introduce(&mut solo, contact(number, id(&[first])));
     }
+
     let client = NodeId(9);
     let asked = solo.receive(client, Message::Get { rpc: Id::of("get"), key: id(&[0x80]) });
     let rpc = |node: u32| {
         let sent = asked.iter().find(|sent| sent.to == NodeId(node));
         rpc_id(&sent.expect("all three contacts should be queried").message)
     };
+
     let (first, second) = named.split_at(named.len().min(3));
     solo.receive(NodeId(1), Message::Nodes { rpc: rpc(1), nodes: first.to_vec() });
     solo.receive(NodeId(2), Message::Nodes { rpc: rpc(2), nodes: second.to_vec() });
     let value = Value::from("popular");
     let sent = solo.receive(NodeId(3), Message::Found { rpc: rpc(3), value: value.clone(), lives: HOUR });
+
     let reported = sent.iter().find_map(|sent| match &sent.message {
         Message::Done { value, .. } if sent.to == client => value.clone(),
         _ => None,
@@ -291,33 +308,40 @@ fn cached_copies(named: Vec<Contact>) -> Vec<(NodeId, Duration)> {
     stores.collect()
 }
 
+/// A lookup finds a value, and node 1 is the closest node that has replied without it. The scenes differ in the
+/// number of other candidates that are closer to the key than node 1.
 #[test]
 fn part_e_value_is_cached_at_the_nearest_node_without_it() {
+    let k = settings().k;
     let label = "Stores sent (receiver, TTL)";
     let rule = "the closest node that replied without the value gets a copy with the remaining TTL";
     expect_labeled(rule, label, vec![(NodeId(1), HOUR)], cached_copies(vec![]));
+
+    // These 2k = 6 candidates differ from the key only in its second byte. None of them ever replies.
     let nearer: Vec<Contact> = (1..=6).map(|last| contact(10 + u32::from(last), id(&[0x80, last]))).collect();
     expect_labeled(
         "the TTL of a cached copy is halved for every k candidates that are closer to the key",
         label,
         vec![(NodeId(1), HOUR / 2)],
-        cached_copies(nearer[..3].to_vec()),
+        cached_copies(nearer[..k].to_vec()),
     );
     let rule = "with 2k closer candidates, the TTL of a cached copy is halved twice";
     expect_labeled(rule, label, vec![(NodeId(1), HOUR / 4)], cached_copies(nearer.clone()));
     let rule = "the number of halvings is rounded down";
-    expect_labeled(rule, label, vec![(NodeId(1), HOUR)], cached_copies(nearer[..2].to_vec()));
+    expect_labeled(rule, label, vec![(NodeId(1), HOUR)], cached_copies(nearer[..k - 1].to_vec()));
 
     // With k = 1, node 1 returns node 2, which returns the value. If node 1 returns the value itself, no
-    // candidate has replied without it.
+    // candidate has replied without it. `holder` is the number of the node that returns the value.
+    let client = NodeId(9);
     for (holder, expected) in [(1, vec![]), (2, vec![(NodeId(1), id(&[0x80]), HOUR / 2)])] {
         let (mut solo, _) = peer(&[], Settings { k: 1, alpha: 1, ..settings() });
         introduce(&mut solo, contact(1, id(&[0x90])));
-        let mut sent = solo.receive(NodeId(9), Message::Get { rpc: Id::of("get"), key: id(&[0x80]) });
+        let mut sent = solo.receive(client, Message::Get { rpc: Id::of("get"), key: id(&[0x80]) });
         if holder == 2 {
             let nodes = vec![contact(2, id(&[0x81]))];
             sent = solo.receive(NodeId(1), Message::Nodes { rpc: rpc_id(&sent[0].message), nodes });
         }
+
         let found = Message::Found { rpc: rpc_id(&sent[0].message), value: Value::Int(1), lives: HOUR };
         let rule = "the node that returned the value gets no copy, but counts as a closer candidate";
         expect_labeled(
@@ -407,23 +431,29 @@ fn check_limit_of_16_halvings() {
     expect_labeled(rule, "Stores sent (receiver, key, TTL)", expected, stores(&sent));
 }
 
+/// Ten values are published in a network of 100 nodes, each by another node, and are looked up from several nodes.
 #[test]
 fn part_e_value_is_stored_at_the_k_nearest_nodes_and_found_from_all() {
-    let (mut sim, client) = settled_network(NODES, 3, sparse());
+    let k = sparse().k;
+    let random_seed = 3;
+    let (mut sim, client) = settled_network(NODES, random_seed, sparse());
     let all: Vec<_> = members(&sim, NODES).iter().map(|(node, peer)| contact(node.0, peer.id())).collect();
+
     for number in 0..10 {
         let key = Id::of(format!("key {number}"));
         let value = Value::Int(number);
-        // Every second publisher is itself one of the nodes closest to its key.
-        let near = k_closest(&all, key, 9);
+        // Every second publisher is itself one of the nodes closest to its key: the closest, then the second
+        // closest, and so on. The other publishers are the arbitrary nodes 9, 27, 45, 63 and 81.
+        let near = k_closest(&all, key, k + 1);
         let publisher = if number % 2 == 0 { near[number as usize / 2] } else { all[number as usize * 9] };
         let Address::Node(node) = publisher.address else { unreachable!("all contacts are in the cluster") };
         put(&mut sim, client, node, key, value.clone());
-        // The publisher stores the value on the 8 closest other nodes, and also locally if it is closer than
+
+        // The publisher stores the value on the k closest other nodes, and also locally if it is closer than
         // the farthest of them.
         let others: Vec<_> = all.iter().filter(|other| **other != publisher).copied().collect();
-        let mut expected = k_closest(&others, key, 8);
-        if near[..8].contains(&publisher) {
+        let mut expected = k_closest(&others, key, k);
+        if near[..k].contains(&publisher) {
             expected.push(publisher);
         }
         let mut expected: Vec<Address> = expected.iter().map(|contact| contact.address).collect();
@@ -432,6 +462,8 @@ fn part_e_value_is_stored_at_the_k_nearest_nodes_and_found_from_all() {
         let rule =
             format!("a value is stored on the nodes closest to its key, and on no others (publisher {node})");
         expect_labeled(rule, "replicas", expected, holders);
+
+        // Every 13th node looks the value up, as a sample of the network.
         for node in (0..NODES).step_by(13) {
             expect_labeled(
                 "every node finds a stored value",
@@ -441,6 +473,7 @@ fn part_e_value_is_stored_at_the_k_nearest_nodes_and_found_from_all() {
             );
         }
     }
+
     expect_labeled(
         "a key that was never stored is not found",
         "result",
@@ -449,7 +482,9 @@ fn part_e_value_is_stored_at_the_k_nearest_nodes_and_found_from_all() {
     );
     expect_no_violation(&sim);
 
-    // The publisher's id is 0, so it is closer to this key than the contact 0x40…, but farther than 0x80….
+    // A single publisher with k = 3 finds the contacts whose ids start with the given bytes. Its id is 0, so its
+    // distance to the key is 0x80…. The contacts 0x81…, 0x82… and 0x83… are closer (0x01… to 0x03…), and 0x40… is
+    // farther (0xc0…). Only in the last case does it find k nodes that are all closer than itself.
     let key = id(&[0x80]);
     let client = NodeId(9);
     for (contacts, keeps_copy) in
@@ -459,8 +494,10 @@ fn part_e_value_is_stored_at_the_k_nearest_nodes_and_found_from_all() {
         for first in contacts.iter() {
             introduce(&mut solo, contact(u32::from(*first), id(&[*first])));
         }
+
         let sent = solo.receive(client, Message::Put { rpc: Id::of("put"), key, value: Value::Int(1) });
         let mut sent = finish_lookup(&mut solo, sent);
+
         expect_labeled(
             "a publisher keeps a copy if it finds fewer than k (3) nodes, or is closer than the last of them",
             &format!("with contacts whose ids start with {contacts:02x?}, has a copy"),
@@ -482,6 +519,8 @@ fn part_e_value_is_stored_at_the_k_nearest_nodes_and_found_from_all() {
             expected,
             stores(&sent),
         );
+
+        // Every contact acknowledges its `Store`.
         for request in sent.clone().iter().filter(|sent| matches!(sent.message, Message::Store { .. })) {
             sent.extend(solo.receive(request.to, Message::Stored { rpc: rpc_id(&request.message) }));
         }
@@ -543,6 +582,7 @@ impl Replica {
     /// The TTL of a newly published value. It is not the default, so that a constant cannot replace the setting.
     const LIFETIME: Duration = Duration::from_secs(10 * 3600);
 
+    /// Starts a replica with the id 0x88…, at distance 0x08… from its key 0x80….
     fn new(contacts: &[Contact]) -> Self {
         let settings = Settings { lifetime: Replica::LIFETIME, ..settings() };
         let (mut solo, _) = peer_with_id(id(&[0x88]), &[], settings);
@@ -614,11 +654,16 @@ impl Replica {
     }
 }
 
+/// A key is written twice on one replica, by every combination of `Put` and `Store`.
 #[test]
 fn part_e_update_replaces_the_old_value() {
-    // A key is written twice. The replica is alone, or knows one closer node, or knows k of which two are closer.
+    // The replica is alone, or knows one closer node, or knows k of which two are closer. Its distance to the key
+    // is 0x08…, and the distances of these contacts are 0x01…, 0x02… and 0xc0….
     let contacts = [contact(1, id(&[0x81])), contact(2, id(&[0x82])), contact(3, id(&[0x40]))];
+    // The pause makes the second value expire later than the first. It is not a whole number of seconds, so
+    // that a rounded TTL is noticed.
     let pause = Duration::from_millis(1_500);
+
     for count in [0, 1, 3] {
         for first in [Origin::Put, Origin::Store] {
             for second in [Origin::Put, Origin::Store] {
@@ -630,6 +675,7 @@ fn part_e_update_replaces_the_old_value() {
                     replica.write(second, &Value::from(new));
                     replica.solo.advance(pause);
 
+                    // Only one pause has passed since the second write, which started a full TTL.
                     let history =
                         format!("{count} contacts, {first:?} of {old:?}, then {second:?} of {new:?}");
                     replica.expect_holds(&history, &Value::from(new), Replica::LIFETIME - pause);
@@ -639,14 +685,21 @@ fn part_e_update_replaces_the_old_value() {
     }
 }
 
+/// One value is stored in a network without faults, and the `Store` messages of the next 10 hours are counted.
 #[test]
 fn part_e_one_holder_replicates_for_all() {
-    let (mut sim, client) = settled_network(NODES, 4, sparse());
+    let random_seed = 4;
+    let (mut sim, client) = settled_network(NODES, random_seed, sparse());
     put(&mut sim, client, NodeId(50), Id::of("key"), Value::from("value"));
+
+    let hours: u32 = 10;
     let count = |by_name: BTreeMap<&str, simnet::Count>| by_name.get("Store").map_or(0, |count| count.count);
     let before = count(sim.tally().by_name());
-    sim.run_for(10 * HOUR);
-    let hourly = (count(sim.tally().by_name()) - before) / 10;
+    sim.run_for(hours * HOUR);
+    let hourly = (count(sim.tally().by_name()) - before) / u64::from(hours);
+
+    // One replica that sends k = 8 Stores every 60 to 75 minutes causes 6 to 8 per hour. The limit of 16 allows
+    // for two such replicas. If all 8 republished, there would be more than 50.
     let rule = "one replica republishes, and its Store postpones the timers of the others";
     let got = format!("{hourly} Store messages per hour");
     expect_that(
@@ -656,6 +709,7 @@ fn part_e_one_holder_replicates_for_all() {
         format_args!("{got}"),
     );
 
+    // A single node receives the same `Store` 50 times, and chooses a new republish delay each time.
     let (mut solo, _) = peer(&[], settings());
     let key = Id::of("key");
     let mut delays = BTreeSet::new();
@@ -685,17 +739,24 @@ fn part_e_one_holder_replicates_for_all() {
     expect_that(rule, "delays in both halves of 8 to 10 s", is_spread, delays);
 }
 
+/// Most replicas of a value crash, four times in a row. That takes 8 hours, so the publisher does not yet renew
+/// the value, and only republishing by the surviving replicas can restore it.
 #[test]
 fn part_e_value_survives_its_holders() {
-    let (mut sim, client) = settled_network(NODES, 5, sparse());
+    let random_seed = 5;
+    let (mut sim, client) = settled_network(NODES, random_seed, sparse());
     let key = Id::of("key");
     put(&mut sim, client, NodeId(0), key, Value::from("value"));
+
     for round in 0..4 {
         // Crash all but two of the replicas. The publisher always survives.
         for node in holders(&sim, NODES, key).into_iter().filter(|node| *node != NodeId(0)).skip(2) {
             sim.crash(node, DiskOutcome::Wipe);
         }
+        // A surviving replica republishes within 75 minutes.
         sim.run_for(2 * HOUR);
+
+        // The check allows one replica fewer than k = 8, because a lookup among dead nodes may miss a live one.
         let copies = holders(&sim, NODES, key).len();
         expect_that(
             format!("republishing restores the lost replicas within 2 hours (round {round})"),
@@ -704,6 +765,7 @@ fn part_e_value_survives_its_holders() {
             format_args!("{copies} replicas"),
         );
     }
+
     let found = get(&mut sim, client, NodeId(0), key);
     expect_labeled(
         "a value is found after its original replicas have crashed",
@@ -712,11 +774,13 @@ fn part_e_value_survives_its_holders() {
         found,
     );
 
-    // One value expires before it is due for republishing, and the other afterward.
+    // One value expires before it is due for republishing, and the other afterward. The node's only contact is
+    // node 1, which has sent the `Store`.
     for lives in [HOUR / 2, 2 * HOUR] {
         let (mut solo, _) = peer(&[], settings());
         store(&mut solo, key, "value", lives);
         let delay = republish_delay(&solo, key).expect("a Store should start the republish timer");
+
         let sent = loop {
             let (_, timer, sent) = tick(&mut solo);
             let sent = finish_lookup(&mut solo, sent);
@@ -724,7 +788,11 @@ fn part_e_value_survives_its_holders() {
                 break sent;
             }
         };
-        let expected = Vec::from_iter(lives.checked_sub(delay).map(|left| (NodeId(1), key, left)));
+
+        let expected = match lives.checked_sub(delay) {
+            Some(remaining) => vec![(NodeId(1), key, remaining)],
+            None => vec![],
+        };
         let rule = "a replica republishes a value with its remaining TTL, unless it has expired";
         expect_labeled(rule, "Stores sent (receiver, key, TTL)", expected, stores(&sent));
     }
@@ -749,14 +817,18 @@ fn part_e_value_survives_its_holders() {
     expect_labeled(rule, "Stores sent (receiver, key, TTL)", expected, stores(&sent));
 }
 
+/// Follows three values with a TTL of 24 hours through 26 hours. The publisher of `orphan` crashes at once, that
+/// of `kept` keeps running, and that of `popular` overwrites its value.
 #[test]
 fn part_e_value_ends_a_day_after_it_was_published() {
-    let (mut sim, client) = settled_network(NODES, 6, sparse());
+    let random_seed = 6;
+    let (mut sim, client) = settled_network(NODES, random_seed, sparse());
     let orphan = Id::of("orphan");
     let kept = Id::of("kept");
     put(&mut sim, client, NodeId(1), orphan, Value::from("mine"));
     put(&mut sim, client, NodeId(2), kept, Value::from("yours"));
     sim.crash(NodeId(1), DiskOutcome::Wipe);
+
     // Many nodes look up a third value, which caches it along their paths. Then its publisher overwrites it.
     let popular = Id::of("popular");
     put(&mut sim, client, NodeId(3), popular, Value::from("old"));
@@ -770,6 +842,8 @@ fn part_e_value_ends_a_day_after_it_was_published() {
         );
     }
     put(&mut sim, client, NodeId(3), popular, Value::from("new"));
+
+    // Hour 12: every second one of the nodes that have read the old value of `popular` looks it up again.
     sim.run_for(12 * HOUR);
     let late = (4..NODES)
         .step_by(4)
@@ -780,6 +854,8 @@ fn part_e_value_ends_a_day_after_it_was_published() {
         Vec::<u32>::new(),
         late.collect(),
     );
+
+    // Hour 20: `orphan` has 4 hours of its TTL left.
     sim.run_for(8 * HOUR);
     expect_labeled(
         "a value survives for 24 hours without its publisher",
@@ -787,6 +863,8 @@ fn part_e_value_ends_a_day_after_it_was_published() {
         Some(Value::from("mine")),
         get(&mut sim, client, NodeId(9), orphan),
     );
+
+    // Hour 26: `orphan` expired 2 hours ago, whereas the publisher of `kept` renewed it at hour 23.
     sim.run_for(6 * HOUR);
     let rule = "a value expires 24 hours after its publisher last stored it, despite republishing";
     expect_labeled(rule, "replicas", 0, holders(&sim, NODES, orphan).len());
@@ -798,6 +876,8 @@ fn part_e_value_ends_a_day_after_it_was_published() {
     );
 }
 
+/// A node with the id 0 and k = 3 stores a value under the key 0x0001…, and new nodes ping it one after another.
+/// The key starts with a zero byte, so the first byte of an id is also the first byte of its distance to the key.
 #[test]
 fn part_e_new_neighbour_of_a_key_gets_its_value() {
     let (mut solo, _) = peer(&[], settings());
@@ -808,6 +888,8 @@ fn part_e_new_neighbour_of_a_key_gets_its_value() {
         NodeId(1),
         Message::Store { rpc: Id::of("store"), me, key, value: Value::Int(1), lives: HOUR },
     );
+
+    // `transfers(ping(address, id))` delivers the ping of a new node, and returns the receivers of any `Store`.
     let ping = |number: u32, me: Id| (NodeId(number), Message::Ping { rpc: Id::of("hello"), me });
     let mut transfers = |(from, ping)| {
         let sent = solo.receive(from, ping);
@@ -817,26 +899,39 @@ fn part_e_new_neighbour_of_a_key_gets_its_value() {
             .collect::<Vec<_>>()
     };
     let label = "receivers of a Store";
+
+    // The only contact so far is 0x10….
     let rule = "a new contact close to the key receives the value";
     expect_labeled(rule, label, vec![NodeId(2)], transfers(ping(2, id(&[0x08]))));
+
+    // The contacts are 0x08… and 0x10….
     let rule = "while fewer than k other contacts are known, any new contact receives the value";
     expect_labeled(rule, label, vec![NodeId(5)], transfers(ping(5, id(&[0x80]))));
+
+    // In the next two cases, the k closest contacts are 0x08…, 0x10… and 0x80….
     let rule = "a new contact that is farther from the key than k others receives nothing";
     expect_labeled(rule, label, vec![], transfers(ping(6, id(&[0xc0]))));
     let rule = "a new contact that is closer to the key than the farthest of k others receives the value";
     expect_labeled(rule, label, vec![NodeId(7)], transfers(ping(7, id(&[0x20]))));
+
+    // 0x000101… shares two bytes with the key, and this node shares only one.
     let rule = "a new contact that is closer to the key than this node receives the value";
     expect_labeled(rule, label, vec![NodeId(3)], transfers(ping(3, id(&[0, 1, 1]))));
+
+    // 0x04… is among the k closest, but 0x000101… is now known, and is closer to the key than this node.
     let rule = "a node transfers nothing if it knows another node that is closer to the key";
     expect_labeled(rule, label, vec![], transfers(ping(4, id(&[0x04]))));
 
     // This node is the closest to the first and the last key, and node 1 is the closest to the second.
+    // Node 1 has the id 0x10…. A node transfers alpha values at a time, so with 3 it could send all keys at once.
     let (mut solo, _) = peer(&[], Settings { alpha: 3, ..settings() });
     let keys = [id(&[0x01]), id(&[0x11]), id(&[0x21])];
     for key in keys.iter() {
         let _ = store(&mut solo, *key, "value", HOUR);
     }
+
     let sent = solo.receive(NodeId(2), Message::Ping { rpc: Id::of("hello"), me: id(&[0x08]) });
+
     let expected = vec![(NodeId(2), keys[0], HOUR), (NodeId(2), keys[2], HOUR)];
     expect_labeled(
         "each key is considered separately",
@@ -902,8 +997,15 @@ fn check_random_transfers(seed: u64) {
     }
 }
 
+/// Each of 300 seeds draws a network of 2 to 16 nodes, and a client that publishes and looks up a few values
+/// (`Roles`). Random faults occur, and one key is overwritten meanwhile. The invariants must hold throughout, and
+/// once the faults stop, every value that a running node stores must be found.
 #[test]
 fn part_e_finds_every_living_value_after_any_storm() {
+    // The test also fails if the runs were too easy. Some run must reach each situation in `reaching`, and each
+    // kind of fault in `firing` must take effect. `OLD_COPY` means that an outdated copy reaches a node that has
+    // a newer value, and its count is summed over all runs.
+    let min_old_copies = 20;
     Campaign::new(this_test!())
         .seeds(300)
         .reaching(&[
@@ -912,7 +1014,7 @@ fn part_e_finds_every_living_value_after_any_storm() {
             "a lookup discovers nodes beyond the first hop",
             "a node crashes",
         ])
-        .reaching_often(20, &[situation::OLD_COPY])
+        .reaching_often(min_old_copies, &[situation::OLD_COPY])
         .firing(&["crash", "disk_wiped", "partition", "isolate", "drop", "duplicate", "pause", "clock"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }

@@ -12,9 +12,24 @@ use std::time::Duration;
 /// datagram in hexadecimal.
 const RECORDED: &str = include_str!("golden/datagrams.txt");
 
-/// The first bytes of two MessagePack values.
+// The first bytes of MessagePack values. The length of a `FIXARRAY` or a `FIXSTR` is in the low bits of this byte.
+// The length of a `BIN_8` or a `STR_8` is in the next byte, and that of an `ARRAY_32` is in the next 4.
 const NIL: u8 = 0xc0;
-const ARRAY_OF_3: u8 = 0x93;
+const FALSE: u8 = 0xc2;
+const UINT_16: u8 = 0xcd;
+const BIN_8: u8 = 0xc4;
+const FIXSTR: u8 = 0xa0;
+const STR_8: u8 = 0xd9;
+const FIXARRAY: u8 = 0x90;
+const ARRAY_OF_1: u8 = FIXARRAY | 1;
+const ARRAY_OF_3: u8 = FIXARRAY | 3;
+const ARRAY_32: u8 = 0xdd;
+
+// A datagram starts with a header: one of these two type bytes, and an RPC id.
+const REQUEST: u8 = 0;
+const REPLY: u8 = 1;
+const ID_BYTES: usize = 20;
+const HEADER_BYTES: usize = 1 + ID_BYTES;
 
 fn recorded() -> impl Iterator<Item = (&'static str, Vec<u8>)> {
     let lines = RECORDED.lines().filter(|line| !line.starts_with('#'));
@@ -36,13 +51,14 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Builds a request (`kind` 0) or a reply (1) with the RPC id 05…05.
+/// Builds a datagram whose `kind` is `REQUEST` or `REPLY`, with the RPC id 05…05.
 fn datagram(kind: u8, body: &Pack) -> Vec<u8> {
     let mut datagram = [vec![kind], vec![5; 20]].concat();
     rmpv::encode::write_value(&mut datagram, body).expect("writing to a `Vec` cannot fail");
     datagram
 }
 
+/// Each datagram that two Python nodes have exchanged is decoded, and encoded again.
 #[test]
 fn part_f_each_recorded_datagram_is_read_and_written_again() {
     let mut read_again = 0;
@@ -69,6 +85,9 @@ fn part_f_each_recorded_datagram_is_read_and_written_again() {
         read_again == 44,
         format_args!("{read_again} datagrams"),
     );
+
+    // These messages never leave the process, so the Python package has no format for them. `Put`, `Get`, `Save`
+    // and `Done` pass between a node and its program, and `Outside` wraps a message on its way to or from the socket.
     let rpc = repeated_id(5);
     let key = repeated_id(6);
     for local in [
@@ -80,6 +99,8 @@ fn part_f_each_recorded_datagram_is_read_and_written_again() {
     ] {
         expect(format!("{local:?} has no wire format"), None, write(&local));
     }
+
+    // A reply has a simulated contact between two UDP contacts. Their ports descend, so that sorting is noticed.
     let [first, second] =
         [2, 1].map(|port| Contact { id: key, address: Address::Udp([127, 0, 0, 1].into(), port) });
     let simulated = Contact { id: key, address: Address::Node(NodeId(1)) };
@@ -91,15 +112,18 @@ fn part_f_each_recorded_datagram_is_read_and_written_again() {
     );
 }
 
+/// Recorded datagrams are decoded, and their fields are compared with what the Python nodes sent. In the
+/// recording, node bb…bb sends requests to node aa…aa, which later also knows node cc…cc at port 46003.
 #[test]
 fn part_f_requests_and_answers_are_what_they_were() {
     let rpc = repeated_id(9);
     let me = repeated_id(0xbb);
     let key = Id::of("key");
+    // Decodes the datagram with this name, after replacing its recorded RPC id with the known `rpc`.
     let find = |name: &str| {
         let mut datagram =
             recorded().find(|(recorded, _)| *recorded == name).expect("the datagram should be recorded").1;
-        datagram[1..21].copy_from_slice(&rpc.0);
+        datagram[1..HEADER_BYTES].copy_from_slice(&rpc.0);
         match read(&datagram) {
             Ok(Datagram::Message(message)) => message,
             other => panic!(
@@ -108,7 +132,9 @@ fn part_f_requests_and_answers_are_what_they_were() {
         }
     };
     let day = Duration::from_secs(86_400);
+
     expect("a ping request decodes to Ping", Message::Ping { rpc, me }, find("ping request"));
+    // The recorded `find_node` looks up the id 0.
     let target = repeated_id(0);
     expect(
         "a find_node request has the sender's id first, then the target",
@@ -125,6 +151,8 @@ fn part_f_requests_and_answers_are_what_they_were() {
         Message::FindValue { rpc, me, key },
         find("find_value of 'key' (absent) request"),
     );
+
+    // Node aa…aa has no value yet, so it replies with its other contact.
     let address = Address::Udp([127, 0, 0, 1].into(), 46_003);
     let nodes = vec![Contact { id: repeated_id(0xcc), address }];
     expect(
@@ -132,6 +160,8 @@ fn part_f_requests_and_answers_are_what_they_were() {
         Message::Nodes { rpc, nodes },
         find("find_value of 'key' (absent) reply"),
     );
+
+    // Each value was stored and then found. `shown` is its Python notation, which the datagrams' names use.
     for (shown, value) in [
         ("'hello'", Value::from("hello")),
         ("'é'", Value::from("é")),
@@ -206,21 +236,26 @@ fn part_f_written_messages_are_read_back() {
     }
 }
 
+/// A Python node sends the request `stun`, which asks for the sender's own address as the receiver sees it.
+/// Provided code handles it: `read` returns `Datagram::Stun`, and `stunned` encodes the reply.
 #[test]
 fn part_f_own_address_is_told_to_who_asks() {
     let datagram = |name: &str| {
         recorded().find(|(recorded, _)| *recorded == name).expect("the datagram should be recorded").1
     };
+
     let Ok(Datagram::Stun(rpc)) = read(&datagram("stun request")) else {
         panic!(
             "rule broken: a stun request is decoded\n  expected: Stun\n  got: {:?}",
             read(&datagram("stun request"))
         )
     };
+
+    let recorded_requester_port = 46_002;
     expect(
         "the reply to stun contains the requester's address",
         datagram("stun reply"),
-        stunned(rpc, ([127, 0, 0, 1], 46_002).into()),
+        stunned(rpc, ([127, 0, 0, 1], recorded_requester_port).into()),
     );
 }
 
@@ -231,6 +266,8 @@ fn expect_malformed(rule: String, datagram: &[u8]) {
     expect_that(rule, "Err(WireError::Pack) or Err(WireError::Request)", is_rejected, &got);
 }
 
+/// Damaged and invented datagrams are decoded. The error is `Pack` if the body is not valid MessagePack, and
+/// `Request` or `Answer` if it is valid MessagePack, but not a valid request or reply.
 #[test]
 fn part_f_malformed_datagrams_are_refused() {
     let ping = recorded().next().expect("the first recorded datagram should be a ping").1;
@@ -239,22 +276,29 @@ fn part_f_malformed_datagrams_are_refused() {
         change(&mut datagram);
         read(&datagram)
     };
-    expect("a datagram of fewer than 22 bytes is rejected", Err(WireError::Short(21)), read(&ping[..21]));
+
+    // A ping has only its header, has an unknown type byte, or ends within its body.
+    expect(
+        "a datagram of fewer than 22 bytes is rejected",
+        Err(WireError::Short(HEADER_BYTES)),
+        read(&ping[..HEADER_BYTES]),
+    );
     expect("a type byte other than 0 or 1 is rejected", Err(WireError::Type(2)), with(|ping| ping[0] = 2));
-    for cut in 22..ping.len() {
+    for cut in HEADER_BYTES + 1..ping.len() {
         expect_malformed(format!("a ping that is truncated to {cut} bytes is rejected"), &ping[..cut]);
     }
+
     // An id must be a MessagePack byte string (`bin`) of 20 bytes. Try a byte string of 19 bytes, and a text
-    // string (`str`) of 20.
+    // string (`str`) of 20. A ping ends with the sender's id: `BIN_8`, a length byte, and the id's bytes.
     let short_id = with(|ping| {
-        let at = ping.len() - 21;
-        ping[at] = 19;
+        let length_at = ping.len() - ID_BYTES - 1;
+        ping[length_at] = 19;
         ping.pop();
     });
     let text = with(|ping| {
-        let at = ping.len() - 22;
-        ping[at] = 0xd9;
-        ping[at + 2..].fill(b'a');
+        let type_at = ping.len() - ID_BYTES - 2;
+        ping[type_at] = STR_8;
+        ping[type_at + 2..].fill(b'a');
     });
     for (what, got) in [("an id of 19 bytes", short_id), ("an id that is a string", text)] {
         expect_that(
@@ -264,14 +308,18 @@ fn part_f_malformed_datagrams_are_refused() {
             &got,
         );
     }
+
     // A request ends with the array of its arguments, which follows the RPC's name. Change the array's
-    // declared length by 1, and append a MessagePack nil (0xc0) to serve as the extra argument.
+    // declared length by 1, and append a MessagePack nil to serve as the extra argument.
     for (name, datagram) in recorded().filter(|(name, _)| name.ends_with("request")) {
-        let count = 23 + usize::from(datagram[22] & 0x1f);
+        // The body starts with the byte of the outer array. The name follows, as a `FIXSTR` with a 5-bit length.
+        let name_at = HEADER_BYTES + 1;
+        let name_bytes = usize::from(datagram[name_at] & 0b1_1111);
+        let count_at = name_at + 1 + name_bytes;
         for change in [-1, 1] {
             let mut other = datagram.clone();
-            other[count] = other[count].wrapping_add_signed(change);
-            other.push(0xc0);
+            other[count_at] = other[count_at].wrapping_add_signed(change);
+            other.push(NIL);
             // If the array was empty, subtracting 1 turns its header byte into another MessagePack type,
             // which must be rejected too.
             expect_malformed(
@@ -280,7 +328,9 @@ fn part_f_malformed_datagrams_are_refused() {
             );
         }
     }
-    let refusal = [&[1], &ping[1..21], &[0xc2]].concat();
+
+    // A reply has the result `false`.
+    let refusal = [&[REPLY], &ping[1..HEADER_BYTES], &[FALSE]].concat();
     let got = read(&refusal);
     expect_that(
         "the reply `false` does not acknowledge a store",
@@ -288,9 +338,10 @@ fn part_f_malformed_datagrams_are_refused() {
         matches!(got, Err(WireError::Answer(_))),
         &got,
     );
+
     // An array that declares 4 billion elements, and 1,000 nested arrays.
-    let vast = [&ping[..21], &[0xdd, 0xff, 0xff, 0xff, 0xff]].concat();
-    let deep = [&ping[..21], &[0x91; 1_000]].concat();
+    let vast = [&ping[..HEADER_BYTES], &[ARRAY_32, 0xff, 0xff, 0xff, 0xff]].concat();
+    let deep = [&ping[..HEADER_BYTES], &[ARRAY_OF_1; 1_000]].concat();
     for datagram in [vast, deep] {
         expect_that(
             "an oversized or too deeply nested array is rejected",
@@ -300,11 +351,13 @@ fn part_f_malformed_datagrams_are_refused() {
         );
     }
 
+    // Requests are valid MessagePack, but have a wrong name or wrong arguments. `count` is the correct number
+    // of arguments.
     let id = Pack::Binary(vec![7; 20]);
     let short = Pack::Binary(vec![7; 19]);
     let long = Pack::Binary(vec![7; 21]);
     let request = |name: &str, arguments: Vec<Pack>| {
-        self::datagram(0, &Pack::Array(vec![name.into(), arguments.into()]))
+        self::datagram(REQUEST, &Pack::Array(vec![name.into(), arguments.into()]))
     };
     for (name, count) in [("ping", 1), ("find_node", 2), ("find_value", 2), ("store", 3)] {
         expect_malformed(format!("`{name}` without arguments is rejected"), &request(name, vec![]));
@@ -332,6 +385,8 @@ fn part_f_malformed_datagrams_are_refused() {
             );
         }
     }
+
+    // Replies are valid MessagePack, but their result is no id, no array, not `true`, and no map with a valid value.
     let map = |name: &str, value| Pack::Map(vec![(name.into(), value)]);
     for result in [
         short,
@@ -346,47 +401,52 @@ fn part_f_malformed_datagrams_are_refused() {
         map("value", Pack::Nil),
         map("value", Pack::Array(vec![])),
     ] {
-        let got = read(&self::datagram(1, &result));
+        let got = read(&self::datagram(REPLY, &result));
         let is_rejected = matches!(got, Err(WireError::Answer(_)));
         expect_that(format!("the reply {result} is rejected"), "Err(WireError::Answer)", is_rejected, &got);
     }
 }
 
+/// A reply contains invalid contacts among valid ones.
 #[test]
 fn part_f_bad_contact_does_not_spoil_the_good_ones() {
-    let node = |id: usize, ip: &str, port: u16| {
-        let mut entry = vec![0x93, 0xc4, id as u8];
-        entry.extend(vec![7; id]);
-        entry.push(0xa0 | ip.len() as u8);
+    // Encodes the contact `[id, ip, port]`, whose id consists of `id_bytes` times the byte 7.
+    let node = |id_bytes: usize, ip: &str, port: u16| {
+        let mut entry = vec![ARRAY_OF_3, BIN_8, id_bytes as u8];
+        entry.extend(vec![7; id_bytes]);
+        entry.push(FIXSTR | ip.len() as u8);
         entry.extend(ip.bytes());
-        entry.push(0xcd);
+        entry.push(UINT_16);
         entry.extend(port.to_be_bytes());
         entry
     };
-    let good = node(20, "10.0.0.1", 8468);
+    let good = node(ID_BYTES, "10.0.0.1", 8468);
     let entries = [
-        node(4, "10.0.0.1", 8468),
-        node(20, "nowhere", 1),
-        node(20, "10.0.0.1", 0),
-        node(20, "0.0.0.0", 1),
+        node(4, "10.0.0.1", 8468),     // The id is too short.
+        node(ID_BYTES, "nowhere", 1),  // The host is not an IP address.
+        node(ID_BYTES, "10.0.0.1", 0), // No node can listen on port 0.
+        node(ID_BYTES, "0.0.0.0", 1),  // The unspecified address names no host.
         good,
     ];
-    let datagram = [vec![1], vec![5; 20], vec![0x90 | entries.len() as u8], entries.concat()].concat();
+    let datagram =
+        [vec![REPLY], vec![5; ID_BYTES], vec![FIXARRAY | entries.len() as u8], entries.concat()].concat();
+
     let contact = Contact { id: repeated_id(7), address: Address::Udp([10, 0, 0, 1].into(), 8468) };
     let expected = Ok(Datagram::Message(Message::Nodes { rpc: repeated_id(5), nodes: vec![contact] }));
     expect("invalid contacts are skipped, and the valid one is kept", expected, read(&datagram));
 
-    // Each of 3 contacts is valid, has the port 0, or is no array at all.
+    // Each of 3 contacts is valid, has the port 0, or is no array at all. The 3 bits of `validity` say which
+    // are valid. The ports identify the contacts, and are out of order, so that sorting is noticed.
     let rpc = repeated_id(5);
-    for invalid in [node(20, "10.0.0.1", 0), vec![NIL]] {
-        for validity in 0..8_u8 {
-            let mut datagram = [vec![1], rpc.0.to_vec(), vec![ARRAY_OF_3]].concat();
+    for invalid in [node(ID_BYTES, "10.0.0.1", 0), vec![NIL]] {
+        for validity in 0..=0b111_u8 {
+            let mut datagram = [vec![REPLY], rpc.0.to_vec(), vec![ARRAY_OF_3]].concat();
             let mut nodes = Vec::new();
             for (bit, port) in [(0b001, 30), (0b010, 10), (0b100, 20)] {
                 if validity & bit == 0 {
                     datagram.extend(&invalid);
                 } else {
-                    datagram.extend(node(20, "10.0.0.1", port));
+                    datagram.extend(node(ID_BYTES, "10.0.0.1", port));
                     nodes.push(Contact { address: Address::Udp([10, 0, 0, 1].into(), port), ..contact });
                 }
             }

@@ -115,7 +115,7 @@ fn joined() -> (Solo<Node>, Vec<Message>) {
     (solo, sent.into_iter().map(|sent| sent.message).collect())
 }
 
-/// A joining node has completed the lookup of its own id. Each scene puts its closest neighbor in another bucket.
+/// A joining node has completed the lookup of its own id. Each case puts its closest neighbor in another bucket.
 #[test]
 fn part_d_joining_node_looks_into_each_farther_bucket() {
     // The only neighbor is the bootstrap node. Its id 0x0f… has 4 leading zeros, so it is in bucket 4.

@@ -308,7 +308,7 @@ fn cached_copies(named: Vec<Contact>) -> Vec<(NodeId, Duration)> {
     stores.collect()
 }
 
-/// A lookup finds a value, and node 1 is the closest node that has replied without it. The scenes differ in the
+/// A lookup finds a value, and node 1 is the closest node that has replied without it. The cases differ in the
 /// number of other candidates that are closer to the key than node 1.
 #[test]
 fn part_e_value_is_cached_at_the_nearest_node_without_it() {
@@ -1002,7 +1002,7 @@ fn check_random_transfers(seed: u64) {
 /// once the faults stop, every value that a running node stores must be found.
 #[test]
 fn part_e_finds_every_living_value_after_any_storm() {
-    // The test also fails if the runs were too easy. Some run must reach each situation in `reaching`, and each
+    // The test also fails if the runs were too easy. Some run must reach each goal in `reaching`, and each
     // kind of fault in `firing` must take effect. `OLD_COPY` means that an outdated copy reaches a node that has
     // a newer value, and its count is summed over all runs.
     let min_old_copies = 20;

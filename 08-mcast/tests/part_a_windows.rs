@@ -43,11 +43,14 @@ fn part_a_later_number_is_less_than_half_the_circle_ahead() {
     }
 }
 
+/// Four packets enter a window of 3, so the first one is evicted.
 #[test]
 fn part_a_full_window_gives_up_its_oldest_packet() {
     // The sequence numbers wrap around between the second and the third packet.
     let mut window = TransmitWindow::new(Sqn(u32::MAX - 1), 3);
+
     let sqns: Vec<Sqn> = ["a", "b", "c", "d"].into_iter().map(|text| window.push(data(text))).collect();
+
     expect(
         "push returns consecutive sequence numbers",
         &[Sqn(u32::MAX - 1), Sqn(u32::MAX), Sqn(0), Sqn(1)][..],
@@ -65,6 +68,7 @@ fn part_a_full_window_gives_up_its_oldest_packet() {
         kept,
     );
 
+    // Repeat that with more packets, for the smallest possible window and two larger ones.
     for size in [1, 2, 5] {
         check_against_a_list(size);
     }
@@ -72,7 +76,9 @@ fn part_a_full_window_gives_up_its_oldest_packet() {
 
 /// Checks after each push that a window of `size` packets holds the end of the list of all packets so far.
 fn check_against_a_list(size: usize) {
+    // The sequence numbers wrap around after the fourth packet.
     let first = Sqn(u32::MAX - 3);
+    // Some payloads are empty and some repeat, because the window must store those like any other.
     let payloads = ["", "a", "a", "b", "", "", "c", "d", "e", "e", "f", ""].map(data);
     let mut window = TransmitWindow::new(first, size);
 
@@ -96,6 +102,7 @@ fn check_against_a_list(size: usize) {
     }
 }
 
+/// `get` is called with numbers outside the window, first while it is empty and then while it holds packet 7.
 #[test]
 fn part_a_window_has_no_packet_that_was_not_sent() {
     let mut window = TransmitWindow::new(Sqn(7), 3);
@@ -104,6 +111,8 @@ fn part_a_window_has_no_packet_that_was_not_sent() {
     }
 
     window.push(data("a"));
+
+    // Try both neighbors of 7, the number that is half the circle away from it, and the largest number.
     for sqn in [6, 8, 7 + (1 << 31), u32::MAX] {
         expect(format!("a window that holds only packet 7 has no packet {sqn}"), None, window.get(Sqn(sqn)));
     }

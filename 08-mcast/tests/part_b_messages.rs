@@ -56,9 +56,14 @@ fn expect_messages(rule: &str, expected: &[Parts], got: &[Parts]) {
     }
 }
 
+/// A message of two parts and a message of one part are packed into a single payload.
 #[test]
 fn part_b_small_messages_share_a_packet_as_zeromq_packs_them() {
     let packets = packets(&[message(&[b"topic", b"part two"]), message(&[b"E000"])]);
+
+    // The payload starts with the 2-byte offset of its first message, 0. Each part is then a frame: a length
+    // that counts the flags byte and the text, the flags (1 if another part follows), and the text. For
+    // example, `\x06\x01topic` has the length 1 + 5, and is not its message's last part.
     let expected = b"\0\0\x06\x01topic\x09\0part two\x05\0E000";
     expect(
         "small messages share one packet, in the format of ZeroMQ",
@@ -67,8 +72,11 @@ fn part_b_small_messages_share_a_packet_as_zeromq_packs_them() {
     );
 }
 
+/// Messages with parts of 0 to 5,000 bytes are packed, and must be unpacked unchanged.
 #[test]
 fn part_b_messages_of_any_size_come_back_whole() {
+    // A part of 253 bytes is the largest whose frame has a 1-byte length field. One of 1,400 bytes is just
+    // smaller than a packet's largest payload, `MOST_DATA`, and the last two cannot fit in one packet.
     let sizes = [0, 1, 253, 254, 255, 1_400, MOST_DATA, 5_000];
     let mut messages: Vec<Parts> = sizes.iter().map(|size| message(&[b"size", &vec![b'x'; *size]])).collect();
     // Any part can be empty, and so can a whole message.
@@ -78,7 +86,9 @@ fn part_b_messages_of_any_size_come_back_whole() {
         message(&[b""]),
         message(&[b""]),
     ]);
+
     let packets = packets(&messages);
+
     let lengths: Vec<usize> = packets.iter().map(|packet| packet.0.len()).collect();
     let all_fit = lengths.iter().all(|length| *length <= MOST_DATA);
     expect_that(
@@ -92,7 +102,10 @@ fn part_b_messages_of_any_size_come_back_whole() {
         &messages,
         &unpack(&mut Unpacker::default(), &packets),
     );
+
     // Cut the same stream into payloads of 1 byte, so that every length field is split too.
+    // `[2..]` removes each packet's 2-byte offset. The new offsets are `00 00` in the first payload, where a
+    // message begins, and `ff ff` ("no message begins here") in all others.
     let stream = packets.iter().flat_map(|packet| packet.0[2..].to_vec());
     let offset = |index| if index == 0 { 0 } else { 0xff };
     let tiny: Vec<Data> =
@@ -100,12 +113,17 @@ fn part_b_messages_of_any_size_come_back_whole() {
     expect_messages("a frame can be split at any byte", &messages, &unpack(&mut Unpacker::default(), &tiny));
 }
 
+/// A receiver joins in the middle of a long message, and must deliver only the two short ones after it.
 #[test]
 fn part_b_late_receiver_begins_at_the_next_message() {
+    // A packet carries 1,426 bytes of the stream, so the long message spans 3 packets. Both short messages
+    // are in the third, which the receiver always gets.
     let long = message(&[&[b'x'; 4_000]]);
     let packets = packets(&[long, message(&[b"next"]), message(&[b"last"])]);
+
     for missed in 1..packets.len() {
         let got = unpack(&mut Unpacker::default(), &packets[missed..]);
+
         expect_messages(
             &format!("a receiver that missed the first {missed} packets begins at the next message"),
             &[message(&[b"next"]), message(&[b"last"])],
@@ -114,15 +132,20 @@ fn part_b_late_receiver_begins_at_the_next_message() {
     }
 }
 
+/// Each packet in turn is lost, and the unpacker must not join the bytes before and after the gap.
 #[test]
 fn part_b_after_a_loss_no_message_is_made_of_two() {
+    // Each message is filled with its own number, so that a mixture of two is recognized. It is longer than a
+    // packet, so one lost packet damages at most 2 of the 4 messages.
     let messages: Vec<Parts> = (0..4_u8).map(|number| message(&[&[number; 2_000]])).collect();
     let packets = packets(&messages);
+
     for lost in 0..packets.len() {
         let mut unpacker = Unpacker::default();
         let mut got = unpack(&mut unpacker, &packets[..lost]);
         unpacker.lost();
         got.extend(unpack(&mut unpacker, &packets[lost + 1..]));
+
         let are_intact = got.iter().all(|message| messages.contains(message));
         expect_that(
             format!("the loss of packet {lost} affects only the messages in it"),
@@ -133,8 +156,11 @@ fn part_b_after_a_loss_no_message_is_made_of_two() {
     }
 }
 
+/// Packets of various sizes ask a bucket for tokens, and either pass (`Ok`) or get the time to wait (`Err`).
+/// The calls are `TokenBucket::new(tokens per second, capacity)` and `take(bytes, now)`.
 #[test]
 fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
+    // This bucket holds 1,000 tokens, and gains 10 per ms, which is one every 100 µs.
     let mut bucket = TokenBucket::new(10_000, 1_000);
     let at = |ms: u64| Time::ZERO + Duration::from_millis(ms);
     expect("a new bucket holds 1,000 tokens", Ok(()), bucket.take(600, at(0)));
@@ -144,12 +170,17 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
         bucket.take(600, at(0)),
     );
     expect("after 20 ms, the bucket has exactly 600 tokens", Ok(()), bucket.take(600, at(20)));
+
+    // A pause of almost 9 s earns only 1,000 tokens, so one more byte waits 100 µs.
     expect("the bucket is full after a long pause", Ok(()), bucket.take(1_000, at(9_000)));
     expect(
         "the level never exceeds the capacity",
         Err(Duration::from_micros(100)),
         bucket.take(1, at(9_000)),
     );
+
+    // A packet of 5,000 bytes exceeds the capacity. At 9,050 ms the bucket is half full, and needs 50 ms
+    // more.
     expect(
         "an oversized packet waits for a full bucket",
         Err(Duration::from_millis(50)),
@@ -162,6 +193,7 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
         bucket.take(1, at(9_100)),
     );
 
+    // The same kind of bucket is first used after 5 s. Once it is empty, 100 tokens take 10 ms.
     let mut bucket = TokenBucket::new(10_000, 1_000);
     expect("a bucket that was never used is full", Ok(()), bucket.take(1_000, at(5_000)));
     expect(
@@ -170,15 +202,17 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
         bucket.take(100, at(5_000)),
     );
 
+    // This bucket holds 1 token, and gains one in a third of a second. From here on, `at` takes microseconds.
     let mut bucket = TokenBucket::new(3, 1);
+    let us_per_token = 1_000_000_u64.div_ceil(3);
     let at = |us: u64| Time::ZERO + Duration::from_micros(us);
     expect("a new bucket is full", Ok(()), bucket.take(1, at(0)));
     for now in [0, 1, 100_000, 333_333] {
         let rule =
             format!("at 3 tokens per second, fractions are kept and the wait is rounded up (at {now} µs)");
-        expect(rule, Err(Duration::from_micros(333_334 - now)), bucket.take(1, at(now)));
+        expect(rule, Err(Duration::from_micros(us_per_token - now)), bucket.take(1, at(now)));
     }
-    expect("a packet passes after the wait that was returned", Ok(()), bucket.take(1, at(333_334)));
+    expect("a packet passes after the wait that was returned", Ok(()), bucket.take(1, at(us_per_token)));
 
     // This bucket needs more than 3 s to fill. After 1.5 s, it has 4.5 tokens.
     let mut bucket = TokenBucket::new(3, 10);
@@ -188,7 +222,7 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
     expect("the bucket refills for longer than a second", Ok(()), bucket.take(4, at(1_500_000)));
     expect(
         "half a token remains after a packet, so the wait is for the other half",
-        Err(Duration::from_micros(166_667)),
+        Err(Duration::from_micros(us_per_token / 2)),
         bucket.take(1, at(1_500_000)),
     );
 
@@ -202,12 +236,25 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
     );
 }
 
+/// The unpacker gets malformed payloads. It must return an error, and must not allocate the memory that a
+/// forged length asks for. A payload is a 2-byte offset, followed by frames of a length, flags and a body.
 #[test]
 fn part_b_malformed_streams_are_refused_without_their_memory() {
-    for stream in [&b"\0\0\xff\x7f\0\0\0\0\0\0\0\0"[..], b"\0\0\0", b"\0\x09ab", b"\0", b""] {
+    for stream in [
+        // `\xff` announces an 8-byte length, here 0x7f00_0000_0000_0000, far above the limit of 1 GiB.
+        &b"\0\0\xff\x7f\0\0\0\0\0\0\0\0"[..],
+        // The frame has the length 0, which leaves no room for its flags byte.
+        b"\0\0\0",
+        // The offset is 9, but only 2 bytes follow it.
+        b"\0\x09ab",
+        // The last two are too short to hold an offset.
+        b"\0",
+        b"",
+    ] {
         let got = Unpacker::default().push(stream);
         expect_that(format!("the malformed payload {stream:?} is rejected"), "an error", got.is_err(), got);
     }
+
     // After an error, the unpacker resynchronizes at the next message.
     let mut unpacker = Unpacker::default();
     let got = unpacker.push(b"\0\0\0");
@@ -219,8 +266,11 @@ fn part_b_malformed_streams_are_refused_without_their_memory() {
     );
 
     // The unpacker is now synchronized. The frame "ok" has the length 3, which includes its flags byte.
+    // The offset before it, 0x63 = 99, points beyond the payload.
     let rule = "a synchronized unpacker ignores the offset, even one beyond the payload";
     expect(rule, Ok(vec![message(&[b"ok"])]), unpacker.push(b"\0\x63\x03\0ok"));
+
+    // The same frame is followed by a frame of length 0.
     let got = unpacker.push(b"\0\0\x03\0ok\0");
     expect_that(
         "a frame of length 0 is also rejected after a complete message",
@@ -257,6 +307,7 @@ fn stream_of(messages: &[Parts]) -> (Vec<u8>, Vec<Range<usize>>) {
 fn check_each_packet(messages: &[Parts], lengths: &[usize], lost: &[usize]) {
     let (stream, ranges) = stream_of(messages);
     let mut unpacker = Unpacker::default();
+    // The position in the stream just after the latest lost packet.
     let mut intact_from = 0;
     let mut end = 0;
 
@@ -272,6 +323,8 @@ fn check_each_packet(messages: &[Parts], lengths: &[usize], lost: &[usize]) {
             continue;
         }
 
+        // Build the packet. Its offset points to the first message that begins in it, or is 0xffff if none
+        // does.
         let offset = match ranges.iter().find(|range| (start..end).contains(&range.start)) {
             Some(range) => (range.start - start) as u16,
             None => 0xffff,
@@ -279,6 +332,7 @@ fn check_each_packet(messages: &[Parts], lengths: &[usize], lost: &[usize]) {
         let payload = [&offset.to_be_bytes()[..], &stream[start..end]].concat();
         let got = unpack(&mut unpacker, &[Data::from(payload)]);
 
+        // A message is due if it began after the latest loss, and its last byte is in this packet.
         let mut expected = Vec::new();
         for (message, range) in messages.iter().zip(&ranges) {
             if range.start >= intact_from && start < range.end && range.end <= end {
@@ -296,10 +350,14 @@ fn check_each_packet(messages: &[Parts], lengths: &[usize], lost: &[usize]) {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, rng_seed: RngSeed::Fixed(8), ..ProptestConfig::with_cases(64) })]
 
+    /// Random messages are unpacked twice: from the packer's packets, and then from packets of random
+    /// lengths, some of which are lost.
     #[test]
     fn part_b_any_messages_come_back(
         messages in any_messages(),
+        // 2 to 5 packet lengths, each tiny, so that it splits frame headers, or large enough for many frames.
         lengths in vec(prop_oneof![1_usize..8, 200_usize..MOST_DATA - 2], 2..6),
+        // Up to 2 of the first 8 packets are lost.
         lost in vec(0_usize..8, 0..3),
     ) {
         let got = unpack(&mut Unpacker::default(), &packets(&messages));

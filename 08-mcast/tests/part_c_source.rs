@@ -19,6 +19,11 @@ const TSI: Tsi = Tsi { gsi: *b"source", port: 1 };
 const PATH: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 const FIRST: NodeId = NodeId(1);
 const SECOND: NodeId = NodeId(2);
+/// The local program, which gives the source its messages.
+const PUBLISHER: NodeId = NodeId(3);
+/// The tokens that a packet with the message "news" costs, which is 60: a payload of 8 bytes (see
+/// [`payload`]), and the 52 bytes of the IP, UDP and PGM headers (`HEADS`).
+const NEWS_COST: u64 = 8 + HEADS;
 
 /// Starts a source with two receivers and a transmit window of `window` packets.
 fn source(window: u32) -> Solo<Node> {
@@ -35,7 +40,7 @@ fn source_at(pace: Pace) -> Solo<Node> {
 }
 
 fn publish(source: &mut Solo<Node>, text: &str) -> Vec<Sent<Packet>> {
-    source.receive(NodeId(3), Packet::Publish(vec![vec![Data::from(text.as_bytes().to_vec())]]))
+    source.receive(PUBLISHER, Packet::Publish(vec![vec![Data::from(text.as_bytes().to_vec())]]))
 }
 
 fn nak(sqns: &[u32]) -> Packet {
@@ -108,9 +113,12 @@ fn part_c_begins_with_three_spms() {
     expect_that("the first SPMs announce an empty window", "trail 0 and lead 4294967295", are_empty, spms);
 }
 
+/// A source publishes short and long messages, first with enough tokens and then with too few.
 #[test]
 fn part_c_data_are_numbered_and_go_to_the_whole_group() {
     let mut source = source(10);
+
+    // Three short messages become the packets 0, 1 and 2.
     for number in 0..3 {
         let sent = publish(&mut source, "news");
         let data = multicast(&sent, &["ODATA"]);
@@ -121,14 +129,19 @@ fn part_c_data_are_numbered_and_go_to_the_whole_group() {
         );
     }
 
-    // The 3 messages of 1,000 bytes fill 3 packets, and a window of 2 evicts the first.
+    // The 3 messages of 1,000 bytes fill 3 packets, and a window of 2 evicts the first. The trailing edge
+    // therefore moves from 0 to 1 with the third packet.
     let mut source = self::source(2);
-    let sent = source.receive(NodeId(3), Packet::Publish(vec![vec![Data::from(vec![7; 1_000])]; 3]));
+    let sent = source.receive(PUBLISHER, Packet::Publish(vec![vec![Data::from(vec![7; 1_000])]; 3]));
+
     let trails = multicast(&sent, &["ODATA"]).into_iter().filter_map(|packet| match packet {
         Packet::Odata { trail, .. } => Some(trail.0),
         _ => None,
     });
     expect("each ODATA carries the trailing edge after its own insertion", vec![0, 0, 1], trails.collect());
+
+    // The messages begin at the bytes 0, 1,010 and 2,020 of the stream, and a packet carries 1,426 bytes. Two
+    // messages therefore begin in packet 0, one in packet 1, and none in packet 2.
     let published =
         [(0, 2), (1, 1), (2, 0)].map(|(sqn, messages)| Output::Published { sqn: Sqn(sqn), messages });
     expect(
@@ -137,12 +150,13 @@ fn part_c_data_are_numbered_and_go_to_the_whole_group() {
         source.take_outputs(),
     );
 
-    // The payload of "news" has 8 bytes. The bucket holds the tokens for one packet, and gains 1 per ms.
-    let cost = 8 + HEADS;
+    // The bucket holds the tokens for one packet, and gains 1 per ms.
+    let cost = NEWS_COST;
     let mut source = source_at(Pace { rate: 1_000, burst: cost, window: 10 });
     publish(&mut source, "news");
     expect("a packet waits for tokens", vec![], multicast(&publish(&mut source, "news"), &["ODATA"]));
     expect("a packet costs its length plus HEADS", Some(Duration::from_millis(cost)), rate_timer(&source));
+
     let (_, sent) = source.fire_next_timer().expect("the rate timer is set");
     expect("a waiting packet stays queued", vec![1], multicast(&sent, &["ODATA"]).iter().map(sqn).collect());
 
@@ -156,8 +170,10 @@ fn check_every_packet() {
     let mut source = source(WINDOW);
 
     // The first message is empty, and each is 1 byte longer than the one before.
+    // An SPM follows each of the first 8 packets, but none of the last 4.
     for number in 0..12 {
         let text = "x".repeat(number as usize);
+        // After this pause, a heartbeat that was not restarted would be due in less than 100 ms.
         source.advance(Duration::from_millis(30));
         let sent = publish(&mut source, &text);
 
@@ -182,10 +198,13 @@ fn check_every_packet() {
 
 /// Publishes a message of 4 packets when the bucket holds the tokens for 2.
 fn check_burst_that_runs_out_of_tokens() {
+    // This is the cost of a full packet. The bucket gains that much per second.
     let cost = MOST_DATA as u64 + HEADS;
     let mut source = source_at(Pace { rate: cost, burst: 2 * cost, window: 10 });
+    // After this pause, a heartbeat that was not restarted would be due in 70 ms instead of 100.
     source.advance(Duration::from_millis(30));
 
+    // A packet carries 1,426 bytes of the stream, so 5,000 bytes need 4 packets.
     let sent = publish(&mut source, &"x".repeat(5_000));
 
     let sqns: Vec<u32> = multicast(&sent, &["ODATA"]).iter().map(sqn).collect();
@@ -200,40 +219,52 @@ fn check_burst_that_runs_out_of_tokens() {
     expect(rule, Some(100), heartbeat_ms(&source));
 }
 
+/// A source sends data without a pause, and must still send SPMs: after each of its first 8 packets, and then
+/// once per second.
 #[test]
 fn part_c_spms_go_out_while_data_flow() {
     // Sending 100,000 bytes takes 2 s. The packets follow each other too closely for a heartbeat to fire.
+    // They fill 71 packets of up to 1,426 bytes, and the bucket holds the tokens for one full packet (1,480).
     let pace = Pace { rate: 50_000, burst: 1_500, window: 10 };
     let mut source = source_at(pace);
+
     let mut sent = publish(&mut source, &"x".repeat(100_000));
     for _ in 0..1_000 {
         if rate_timer(&source).is_some() {
             sent.extend(source.fire_next_timer().expect("the rate timer is set").1);
         }
     }
+
     expect("71 packets need far fewer than 1,000 rate timers", None, rate_timer(&source));
+
     let multicast = multicast(&sent, &["ODATA", "SPM"]);
     let is_spm = |packet: &Packet| matches!(packet, Packet::Spm { .. });
-    let data: Vec<usize> = multicast.split(is_spm).map(<[Packet]>::len).collect();
-    // Each element of `data` counts the data packets sent between two consecutive source path messages
+    let runs: Vec<usize> = multicast.split(is_spm).map(<[Packet]>::len).collect();
+    // Each element of `runs` counts the data packets sent between two consecutive source path messages
     // (SPMs).
     let rule = "an SPM follows each of the first 8 packets";
-    expect_that(rule, "8 runs of 1 ODATA between SPMs", data.starts_with(&[1; 8]), &data);
+    expect_that(rule, "8 runs of 1 ODATA between SPMs", runs.starts_with(&[1; 8]), &runs);
+
+    // The first 8 SPMs make 9 runs, so a tenth run shows that another SPM was sent.
     expect_that(
         "an SPM is sent every second while data flows",
         "more than 9 runs of ODATA between SPMs",
-        data.len() > 9,
-        &data,
+        runs.len() > 9,
+        &runs,
     );
 
     // The bucket lets a packet pass every 50 ms, so the 20th packet after an SPM leaves exactly 1 s after it.
-    let cost = 8 + HEADS;
+    let cost = NEWS_COST;
     let mut source = source_at(Pace { rate: 20 * cost, burst: cost, window: 10 });
+
+    // Send the first 8 packets, those of two whole seconds, and 1 more, which starts the last run.
+    let packet_count = 8 + 20 + 20 + 1;
     let mut sent = publish(&mut source, "news");
-    for _ in 1..49 {
+    for _ in 1..packet_count {
         sent.extend(publish(&mut source, "news"));
         sent.extend(source.fire_next_timer().expect("the rate timer is set").1);
     }
+
     let runs: Vec<usize> =
         self::multicast(&sent, &["ODATA", "SPM"]).split(is_spm).map(<[Packet]>::len).collect();
     expect(
@@ -278,12 +309,15 @@ fn part_c_nak_is_confirmed_to_the_group_and_then_repaired_for_it() {
     );
 }
 
+/// Several NAKs request the same packet, and the source retransmits it at most once in 100 ms.
 #[test]
 fn part_c_one_repair_serves_all_that_ask_at_about_the_same_time() {
     let mut source = source(10);
     publish(&mut source, "news");
     source.receive(FIRST, nak(&[0]));
+
     let second = source.receive(SECOND, nak(&[0]));
+
     expect(
         "every NAK is confirmed (the number of NCFs for the second NAK)",
         1,
@@ -295,14 +329,18 @@ fn part_c_one_repair_serves_all_that_ask_at_about_the_same_time() {
         multicast(&second, &["RDATA"]),
     );
 
-    // Let 60 ms pass twice, by sending packets that must wait for tokens.
-    let mut source = source_at(Pace { rate: 1_000, burst: 8 + HEADS, window: 10 });
+    // A receiver requests packet 0 every 60 ms. The bucket is empty after the first packet, and gains 1 token
+    // per ms, so each further packet waits 60 ms for its `NEWS_COST` of 60 tokens.
+    let mut source = source_at(Pace { rate: 1_000, burst: NEWS_COST, window: 10 });
     publish(&mut source, "news");
+
     for (elapsed_ms, repairs) in [(0, 1), (60, 0), (120, 1)] {
         let rule = format!(
             "a packet is retransmitted once 100 ms have passed since its last RDATA (at {elapsed_ms} ms)"
         );
         expect(rule, repairs, multicast(&source.receive(FIRST, nak(&[0])), &["RDATA"]).len());
+
+        // Let 60 ms pass, until the rate timer fires.
         publish(&mut source, "news");
         source.fire_next_timer();
     }
@@ -339,17 +377,22 @@ fn part_c_packet_that_is_asked_for_later_is_repaired_again() {
     );
 }
 
+/// A source with a window of 2 has sent packets 0 to 3, so it can repair only packets 2 and 3.
 #[test]
 fn part_c_packets_that_left_the_window_are_not_repaired() {
     let mut source = source(2);
     for _ in 0..4 {
         drop(publish(&mut source, "news"));
     }
+
+    // Packet 0 has been evicted, and packet 3 is in the window.
     let multicast = multicast(&source.receive(FIRST, nak(&[0, 3])), &["NCF", "RDATA"]);
     let [Packet::Ncf { sqns, .. }, Packet::Rdata { sqn: Sqn(3), trail: Sqn(2), .. }] = &multicast[..] else {
         panic!("expected an NCF, and RDATA only for packet 3 with trail 2; got {multicast:?}")
     };
     expect("the NCF lists only packets that are still in the window", &[Sqn(3)][..], sqns.as_slice());
+
+    // Packet 1 has been evicted, and packet 4 has not been sent.
     let sent = source.receive(FIRST, nak(&[1, 4]));
     let rule = "a NAK only for evicted or unsent packets gets neither an NCF nor RDATA";
     expect(rule, vec![], self::multicast(&sent, &["NCF", "RDATA"]));
@@ -373,13 +416,20 @@ fn part_c_naks_for_other_sources_are_ignored() {
     );
 }
 
+/// An idle source slows its heartbeats down, and both new data and a repair must make them fast again. The
+/// provided code waits 100 ms before each of the first 16 heartbeats, so that one is likely to arrive even if
+/// the network loses half of all packets. It then waits 1.3 s, 7 s, 16 s, 25 s and 30 s.
 #[test]
 fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost() {
+    const FAST_HEARTBEATS: usize = 16;
+    // The fast heartbeats, and the two that follow after 1.3 s and 7 s. The next interval is 16 s.
+    const HEARTBEATS: usize = FAST_HEARTBEATS + 2;
     let mut source = source(10);
     publish(&mut source, "news");
-    // Heartbeats slow down while the source is idle. Both new data and repairs must speed them up again.
     let next = |source: &Solo<Node>| source.timers().next().map(|(_, wait)| wait.as_millis());
-    for _ in 0..18 {
+
+    // The source is idle.
+    for _ in 0..HEARTBEATS {
         drop(source.fire_next_timer());
     }
     expect(
@@ -387,9 +437,11 @@ fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost()
         Some(16_000),
         next(&source),
     );
+
+    // The source sends packet 1, and is then idle again.
     publish(&mut source, "more news");
     expect("new data resets the heartbeat interval (in ms)", Some(100), next(&source));
-    for _ in 0..18 {
+    for _ in 0..HEARTBEATS {
         drop(source.fire_next_timer());
     }
     expect(
@@ -397,14 +449,17 @@ fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost()
         Some(16_000),
         next(&source),
     );
+
+    // The source repairs packet 0. This time, the test records every interval.
     let repairs = source.receive(FIRST, nak(&[0]));
     expect(
         "a NAK for one packet causes one repair (the number of RDATA packets)",
         1,
         multicast(&repairs, &["RDATA"]).len(),
     );
+
     let mut waits = Vec::new();
-    for _ in 0..18 {
+    for _ in 0..HEARTBEATS {
         waits.extend(source.timers().map(|(_, wait)| wait.as_millis()));
         let (_, sent) = source.fire_next_timer().expect("the heartbeat timer is always set");
         assert!(
@@ -412,7 +467,7 @@ fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost()
             "expected a heartbeat SPM with lead 1, got {sent:?}"
         );
     }
-    let expected: Vec<u128> = [100; 16].into_iter().chain([1_300, 7_000]).collect();
+    let expected: Vec<u128> = [100; FAST_HEARTBEATS].into_iter().chain([1_300, 7_000]).collect();
     expect("a repair restarts the sequence of heartbeat intervals (in ms)", expected, waits);
 }
 

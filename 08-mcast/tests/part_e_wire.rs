@@ -13,6 +13,25 @@ const PORT: u16 = 5555;
 const TSI: Tsi = Tsi { gsi: [0xb7, 0xc6, 0xd1, 0xbc, 0x03, 0x8a], port: 0xf4b5 };
 const PATH: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 
+// The positions of the packets in `golden()`.
+const SPM: usize = 0;
+const ODATA: usize = 1;
+const RDATA: usize = 2;
+const NAK: usize = 3;
+const NCF: usize = 4;
+const NAK_WITH_LIST: usize = 5;
+const SPM_WITH_FIN: usize = 6;
+
+/// The position of the type byte in the header.
+const TYPE_BYTE: usize = 4;
+/// The position of the header byte that announces options.
+const OPTIONS_BYTE: usize = 5;
+/// The bit in that byte that means that the packet has options.
+const HAS_OPTIONS: u8 = 1;
+/// Options with a total length of 12 (`0004000c`). The only one has the unknown type 0x11 with the "last" bit
+/// (`91`), a length of 8, no flags, and an arbitrary value (`00000063`).
+const UNKNOWN_OPTION: &str = "0004000c 91080000 00000063";
+
 fn hex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.bytes().filter(u8::is_ascii_hexdigit).collect();
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
@@ -24,9 +43,16 @@ fn data(bytes: &[u8]) -> Data {
 }
 
 /// Returns each reference packet, together with the bytes that libzmq sent for it.
+///
+/// The groups of digits are the two ports, the type and the options byte, the checksum, the source ID
+/// (`gsi`), the payload's length, and then the fields and options of the handout's tables. The ports are the
+/// source's (`f4b5`) and the group's (`15b3`, or 5555). A NAK or SPMR travels toward the source, so it has
+/// them swapped.
 fn golden() -> Vec<(Packet, Vec<u8>)> {
     let gsi = "b7c6d1bc038a";
+    // The addresses `PATH` and `GROUP`, each after the prefix `00010000`.
     let addresses = "00010000 0a4d0001 00010000 efc00101";
+
     let spm =
         Packet::Spm { tsi: TSI, number: Sqn(0), trail: Sqn(0), lead: Sqn(u32::MAX), path: PATH, fin: false };
     let odata = Packet::Odata { tsi: TSI, sqn: Sqn(3), trail: Sqn(0), tsdu: data(b"\0\0\x0a\0B00 hello") };
@@ -83,11 +109,15 @@ fn constructed() -> Vec<(Packet, Vec<u8>)> {
         cases.push((packet, sealed(hex(&format!("{header} 0000 b7c6d1bc038a {rest}")))));
     };
 
+    // An SPM has no payload (`0000`). Its fields are `number`, `trail`, the lead `sqn`, and the address
+    // `PATH`.
     let fields = "0000 01020304 fffffffe 0a0b0c0d 00010000 0a4d0001";
     add(Packet::Spm { tsi, number, trail, lead: sqn, path: PATH, fin: false }, "f4b515b3 0000", fields);
+    // With `fin`, the options byte is `01`, and 8 bytes of options follow.
     let fin = Packet::Spm { tsi, number, trail, lead: sqn, path: PATH, fin: true };
     add(fin, "f4b515b3 0001", &format!("{fields} 00040008 8e040000"));
 
+    // A payload is `length` copies of `byte`: empty, of odd length, all zeros, and as long as possible.
     for (byte, length) in [(0xab_u8, 0), (0xab, 1), (0x00, 2), (0xab, MOST_DATA)] {
         let tsdu = data(&vec![byte; length]);
         let rest = format!("{length:04x} 0a0b0c0d fffffffe {}", format!("{byte:02x}").repeat(length));
@@ -95,6 +125,8 @@ fn constructed() -> Vec<(Packet, Vec<u8>)> {
         add(Packet::Rdata { tsi, sqn, trail, tsdu }, "f4b515b3 0500", &rest);
     }
 
+    // `0803` is a NAK and `0a03` an NCF, each with a list. The first number precedes the two addresses. The
+    // options have 20 bytes (`00040014`), of which the list with the other three numbers has 16 (`82100000`).
     let sqns = vec![trail, Sqn(0), Sqn(7), sqn];
     let rest =
         "0000 fffffffe 00010000 0a4d0001 00010000 efc00101 00040014 82100000 00000000 00000007 0a0b0c0d";
@@ -103,6 +135,7 @@ fn constructed() -> Vec<(Packet, Vec<u8>)> {
     cases
 }
 
+/// Each kind of packet is encoded, and compared with a captured datagram or with one built from the handout.
 #[test]
 fn part_e_packets_have_the_bytes_of_libzmq() {
     for (packet, bytes) in golden() {
@@ -125,6 +158,7 @@ fn part_e_packets_have_the_bytes_of_libzmq() {
     expect("a NAK ends with the address of the given group", Some(&group.octets()), bytes.last_chunk::<4>());
 }
 
+/// The reference datagrams are decoded, first unchanged, and then with an unknown option or an unknown type.
 #[test]
 fn part_e_datagrams_of_libzmq_are_read() {
     for (packet, bytes) in golden() {
@@ -136,47 +170,62 @@ fn part_e_datagrams_of_libzmq_are_read() {
 
     // Insert an option of the unknown type 0x11 into each kind of packet, alone, or before or after a known
     // option. Each case names the golden datagram, the bytes that its options occupy, and the new options.
+    // Options start after the fixed fields: at byte 24 in ODATA and RDATA, and at byte 36 in the others.
     for (index, old, options) in [
-        (0, 36..36, "0004000c 91080000 00000063"),
-        (1, 24..24, "0004000c 91080000 00000063"),
-        (2, 24..24, "0004000c 91080000 00000063"),
-        (3, 36..36, "0004000c 91080000 00000063"),
-        (4, 36..36, "0004000c 91080000 00000063"),
-        (5, 36..48, "00040014 02080000 00000013 91080000 00000063"),
-        (6, 36..44, "00040010 0e040000 91080000 00000063"),
-        (5, 36..48, "00040014 11080000 00000063 82080000 00000013"),
-        (6, 36..44, "00040010 11080000 00000063 8e040000"),
+        (SPM, 36..36, UNKNOWN_OPTION),
+        (ODATA, 24..24, UNKNOWN_OPTION),
+        (RDATA, 24..24, UNKNOWN_OPTION),
+        (NAK, 36..36, UNKNOWN_OPTION),
+        (NCF, 36..36, UNKNOWN_OPTION),
+        // The unknown option follows the list (`02`) or the `fin` (`0e`), which loses its "last" bit.
+        (NAK_WITH_LIST, 36..48, "00040014 02080000 00000013 91080000 00000063"),
+        (SPM_WITH_FIN, 36..44, "00040010 0e040000 91080000 00000063"),
+        // The unknown option (`11`) precedes the list (`82`) or the `fin` (`8e`).
+        (NAK_WITH_LIST, 36..48, "00040014 11080000 00000063 82080000 00000013"),
+        (SPM_WITH_FIN, 36..44, "00040010 11080000 00000063 8e040000"),
     ] {
         let (packet, mut bytes) = golden().swap_remove(index);
-        bytes[5] |= 1;
+        bytes[OPTIONS_BYTE] |= HAS_OPTIONS;
         bytes.splice(old, hex(options));
+
         expect("unknown options are skipped", Ok(packet), decode(&sealed(bytes), PORT));
     }
 
+    // These types are not in the handout's table, but each is next to one that is.
     for kind in [0x07, 0x09, 0x0d] {
-        let (_, mut bytes) = golden().swap_remove(0);
-        bytes[4] = kind;
+        let (_, mut bytes) = golden().swap_remove(SPM);
+        bytes[TYPE_BYTE] = kind;
         expect("an unknown type is rejected", Err(WireError::Type(kind)), decode(&sealed(bytes), PORT));
     }
 }
 
+/// A NAK with the most sequence numbers that it can hold, 63, is encoded and decoded again.
 #[test]
 fn part_e_longest_list_of_naks_comes_back() {
+    // The numbers wrap around after the tenth.
     let sqns = (0..MAX_NAK_SQNS as u32).map(|number| Sqn(u32::MAX - 9).plus(number)).collect();
     let nak = Packet::Nak { tsi: TSI, sqns, source: PATH };
+
     let bytes = encode(&nak, GROUP, PORT).expect("it is a packet");
+
+    // The size consists of the header (16), the first number and two addresses (20), the options' total
+    // length (4), the list's own header (4), and the other 62 numbers.
     expect(
         "a NAK with 63 sequence numbers lists 62 of them in one option (its size in bytes)",
         16 + 20 + 4 + 4 + 4 * 62,
         bytes.len(),
     );
     expect("a NAK with the longest list survives a round trip", Ok(nak), decode(&bytes, PORT));
+
+    // An NCF has the shortest possible list. The handout gives the options byte of a list as `03`.
     let ncf = Packet::Ncf { tsi: TSI, sqns: vec![Sqn(1), Sqn(2)], source: PATH };
     let encoded = encode(&ncf, GROUP, PORT).expect("it is a packet");
     expect("byte 5 announces the list of an NCF as it does that of a NAK", 3, encoded[5]);
     expect("an NCF with a list survives a round trip", Ok(ncf), decode(&encoded, PORT));
 
     // Two lists together have more sequence numbers than one option can hold.
+    // Bytes 36 to 39 give the options' total length. Raise it from 256 to 264 (`0108`), and insert a list of
+    // 8 bytes (`02080000`) with a 64th number.
     let mut bytes = bytes;
     bytes.splice(36..40, hex("00040108 02080000 00000063"));
     if let Ok(Packet::Nak { sqns, .. }) = decode(&sealed(bytes), PORT) {
@@ -209,13 +258,17 @@ fn part_e_flipped_bit_is_noticed() {
     }
 }
 
+/// Long packets are encoded, and for some of them, adding the carries back into the checksum carries again.
 #[test]
 fn part_e_checksum_carries_as_often_as_it_must() {
+    // The 700 words of about 0x7777 overflow 16 bits more than 300 times. Adding that many carries overflows
+    // again for over 300 consecutive values of the first word, so steps of 64 cannot miss them.
     let mut bytes = vec![0x77; 1_400];
     for first in (0..=u16::MAX).step_by(64) {
         bytes[..2].copy_from_slice(&first.to_be_bytes());
         let packet = Packet::Odata { tsi: TSI, sqn: Sqn(3), trail: Sqn(0), tsdu: data(&bytes) };
         let datagram = encode(&packet, GROUP, PORT).expect("it is a packet");
+
         let words = datagram.chunks(2).map(|word| u64::from(word[0]) << 8 | u64::from(word[1]));
         // With a correct checksum, the datagram's 16-bit words add up to 0 in one's complement arithmetic,
         // which is addition modulo 65,535.
@@ -229,6 +282,7 @@ fn part_e_checksum_carries_as_often_as_it_must() {
     }
 }
 
+/// A datagram is rejected if it is longer than its header's payload length says, or if it is truncated.
 #[test]
 fn part_e_data_are_as_long_as_their_head_says() {
     for (packet, mut bytes) in golden().into_iter().chain(constructed()) {
@@ -246,14 +300,18 @@ fn part_e_data_are_as_long_as_their_head_says() {
     }
 
     // The payload's length also counts when options precede it.
-    let (_, mut bytes) = golden().swap_remove(1);
-    bytes[5] |= 1;
-    bytes.splice(24..24, hex("0004000c 91080000 00000063"));
+    let (_, mut bytes) = golden().swap_remove(ODATA);
+    bytes[OPTIONS_BYTE] |= HAS_OPTIONS;
+    // The fixed fields of an ODATA end at byte 24.
+    bytes.splice(24..24, hex(UNKNOWN_OPTION));
     bytes.push(0);
+
     let got = decode(&sealed(bytes), PORT);
     let rule = "an extra byte after an ODATA with options is rejected";
     expect_that(rule, "WireError::Length", matches!(got, Err(WireError::Length(_))), got);
 
+    // Cut each datagram at every byte after its 16-byte header, which the provided code checks. `sealed`
+    // corrects the checksum, so that only the length is wrong.
     for (packet, bytes) in golden() {
         for length in 16..bytes.len() {
             let got = decode(&sealed(bytes[..length].to_vec()), PORT);
@@ -263,24 +321,33 @@ fn part_e_data_are_as_long_as_their_head_says() {
     }
 }
 
+/// Randomly damaged copies of the captured datagrams may be decoded or rejected, but must never cause a
+/// panic.
 #[test]
 fn part_e_damaged_datagrams_are_refused_or_read_and_never_panic() {
-    let mut mutations = Mutations::new(8);
+    let seed = 8;
+    let mut mutations = Mutations::new(seed);
     let golden = golden();
     let mut read = 0;
     let mut refused = 0;
+
+    // `bounded` returns 100,000, unless the environment variable `SIMNET_MUTATIONS` gives another count.
     for round in 0..mutations.bounded(100_000) as usize {
         let mut damaged = mutations.mutate(&golden[round % golden.len()].1).to_vec();
         // Clear the checksum, so that corrupted packets without a payload reach the parser.
+        // It is in bytes 6 and 7. The value 0 means "no checksum", which `decode` allows except in ODATA and
+        // RDATA.
         for byte in damaged.iter_mut().skip(6).take(2) {
             *byte = 0;
         }
         match decode(&damaged, PORT) {
-            // Every decoded packet must be encodable.
+            // Encoding a decoded packet must not panic either.
             Ok(packet) => read += usize::from(encode(&packet, GROUP, PORT).is_some()),
             Err(_) => refused += 1,
         }
     }
+
+    // Both outcomes must be common, so that a decoder that rejects everything does not pass.
     assert!(
         read > 1_000 && refused > 1_000,
         "expected over 1,000 of each outcome; {read} datagrams were decoded and {refused} rejected"

@@ -385,7 +385,7 @@ fn part_d_read_returns_data_and_losses_in_order() {
         );
         expect(rule("`next` advances past data and losses"), first.plus(4), window.next());
 
-        // The trailing edge jumps 1,000 packets ahead. A window counts so many in its field `lost`, without
+        // The trailing edge jumps 1,000 packets ahead. A window counts them in its field `lost`, without
         // slots.
         window.give_up_before(first.plus(4 + 1_000));
         expect(

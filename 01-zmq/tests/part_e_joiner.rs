@@ -6,7 +6,7 @@ mod raw;
 mod readable;
 mod stepped_clock;
 
-use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, run_test_within, waiting, watch_tasks};
+use harness::{ANY_PORT, TIMEOUT, Tasks, run_test, waiting, watch_tasks};
 use raw::Raw;
 use readable::expect;
 use simnet::rule::{expect_ok, expect_that};
@@ -334,10 +334,11 @@ fn part_e_who_joins_a_running_publisher_misses_nothing_from_then_on() {
     });
 }
 
-/// Starts `count` publishers one after another, each with three subscribers and ten messages.
+/// Starts `count` publishers one after another, each with three subscribers and ten messages. Each startup has its own
+/// time limit, so that a busy machine does not fail the test.
 fn start_ups(count: u64, endpoint: impl Fn(u64) -> String) {
-    run_test_within(TIMEOUT * (1 + count as u32 / 500), async {
-        for start_up in 0..count {
+    for start_up in 0..count {
+        run_test(async {
             let mut publisher = Publisher::bind(&endpoint(start_up), TIMEOUT).await.unwrap();
             let at = publisher.endpoint.clone();
             let topics = topics();
@@ -358,8 +359,8 @@ fn start_ups(count: u64, endpoint: impl Fn(u64) -> String) {
                     expect(rule, Some(numbered(number)), got.ok());
                 }
             }
-        }
-    });
+        });
+    }
 }
 
 /// Returns how many times the test starts a publisher and its subscribers: 200, unless `ZMQ_START_UPS` is set

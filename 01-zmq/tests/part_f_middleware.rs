@@ -304,8 +304,10 @@ fn sent(to_client: u32, number: u32, response: Response) -> Sent {
     Sent { to_client, number, response }
 }
 
+/// Returns the responses to a request, sorted by client, because their order between clients does not matter.
 fn ask(discovery: &mut Discovery, client: u32, number: u32, request: Request) -> Vec<Sent> {
-    let answers = discovery.asked(Client(client), Asked { number, request });
+    let mut answers = discovery.asked(Client(client), Asked { number, request });
+    answers.sort_by_key(|(client, _)| client.0);
     answers
         .into_iter()
         .map(|(client, Answered { number, response })| sent(client.0, number, response))
@@ -482,7 +484,7 @@ fn part_f_readiness_is_told_when_it_is_so() {
         &ask(&mut service, 2, 2, Request::IsReady),
     );
     let last = ask(&mut service, 3, 1, Request::Register(registrant(Role::Subscriber, "t", 0)));
-    let expected = vec![sent(3, 1, Response::Registered), sent(2, 2, Response::Ready)];
+    let expected = vec![sent(2, 2, Response::Ready), sent(3, 1, Response::Registered)];
     expect("the last registration releases the waiting subscriber, but no publisher", expected, last);
     expect(
         "a subscriber gets `Ready` immediately once all have registered",
@@ -495,7 +497,7 @@ fn part_f_readiness_is_told_when_it_is_so() {
         ask(&mut service, 2, 3, Request::Subscribed),
     );
     let last = ask(&mut service, 3, 3, Request::Subscribed);
-    let expected = vec![sent(3, 3, Response::Noted), sent(1, 2, Response::Ready)];
+    let expected = vec![sent(1, 2, Response::Ready), sent(3, 3, Response::Noted)];
     expect("the publisher gets `Ready` once all subscriptions are confirmed", expected, last);
     expect("no participant is released before all are done", &none, &ask(&mut service, 1, 3, Request::Done));
     expect("no participant is released before all are done", &none, &ask(&mut service, 2, 4, Request::Done));

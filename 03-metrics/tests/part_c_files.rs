@@ -531,6 +531,11 @@ fn part_c_a_filter_takes_those_with_the_tag() {
         with(&[("host", "y"), ("topic", "a")]),
     );
     expect("the filter host=z matches no point", Vec::<(String, usize)>::new(), with(&[("host", "z")]));
+    expect(
+        "every condition of a filter counts, so host=x and host=y together match no point",
+        Vec::<(String, usize)>::new(),
+        with(&[("host", "x"), ("host", "y")]),
+    );
     let any = counts(&query(), &points);
     expect(
         "a query without a measurement selects all measurements; (topic, count)",

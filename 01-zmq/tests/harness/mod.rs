@@ -32,11 +32,6 @@ pub type Tasks = JoinSet<()>;
 /// Runs a test on its own runtime, and fails it after [`TIMEOUT`]. All of its tasks and sockets are dropped
 /// afterwards.
 pub fn run_test(test: impl Future<Output = ()>) {
-    run_test_within(TIMEOUT, test);
-}
-
-/// Like [`run_test`], but fails the test after `limit`.
-pub fn run_test_within(limit: Duration, test: impl Future<Output = ()>) {
     simnet::test_kit::explain_lack_of_descriptors();
     let runtime = Builder::new_current_thread().enable_all().build().expect("could not start the runtime");
     runtime.block_on(async {
@@ -45,7 +40,7 @@ pub fn run_test_within(limit: Duration, test: impl Future<Output = ()>) {
         tokio::select! {
             biased;
             // This comes before `test`, so that it also reports a function that was given the same timeout.
-            () = tokio::time::sleep(limit) => report_timeout(limit),
+            () = tokio::time::sleep(TIMEOUT) => report_timeout(TIMEOUT),
             () = &mut test => {}
         }
     });

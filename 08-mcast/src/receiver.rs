@@ -70,8 +70,8 @@ impl Receiver {
     ///   restarts `Timer::Expiry` with `SESSION_TIMEOUT`; no other packet does either.
     /// - **ODATA and RDATA**: for an unknown source, starts a session at this packet. Stores the payload, and
     ///   applies the packet's `trail`, even if the packet is a duplicate.
-    /// - **NCF**: confirms each listed packet, which also shows that it exists. It is ignored for an unknown
-    ///   source.
+    /// - **NCF**: confirms each listed packet, which also shows that it exists. The list may be in any order.
+    ///   An NCF is ignored for an unknown source.
     /// - **Other packets** need no action. An SPMR may postpone this receiver's own request for an SPM, but
     ///   never starts one.
     ///

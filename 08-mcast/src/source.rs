@@ -140,7 +140,7 @@ impl Source {
     /// Each packet is stored in the transmit window, multicast as ODATA with the current trailing edge, and
     /// reported as `Output::Published`. It also restarts the heartbeat. An SPM directly follows each of the
     /// first `INITIAL_PACKETS` packets, and any packet sent `AMBIENT_SPM_INTERVAL` or more after the previous
-    /// SPM.
+    /// SPM. This method sends no other SPM.
     pub fn transmit(&mut self, ctx: &mut Ctx<'_>) {
         if self.announcements > 0 {
             return;
@@ -155,7 +155,8 @@ impl Source {
             let sqn = self.window.push(tsdu.clone());
             self.send(Packet::Odata { tsi: self.tsi, sqn, trail: self.window.trail(), tsdu }, ctx);
             ctx.output(Output::Published { sqn, messages });
-            if sqn.ahead_of(Sqn(0)) < INITIAL_PACKETS || ctx.now() >= self.last_spm_at + AMBIENT_SPM_INTERVAL
+            if (0..INITIAL_PACKETS).contains(&sqn.ahead_of(Sqn(0)))
+                || ctx.now() >= self.last_spm_at + AMBIENT_SPM_INTERVAL
             {
                 self.send_spm(false, ctx);
             }

@@ -237,11 +237,7 @@ fn part_c_spms_go_out_while_data_flow() {
 
     expect("71 packets need far fewer than 1,000 rate timers", None, rate_timer(&source));
 
-    let multicast = multicast(&sent, &["ODATA", "SPM"]);
-    let is_spm = |packet: &Packet| matches!(packet, Packet::Spm { .. });
-    let runs: Vec<usize> = multicast.split(is_spm).map(<[Packet]>::len).collect();
-    // Each element of `runs` counts the data packets sent between two consecutive source path messages
-    // (SPMs).
+    let runs = runs_between_spms(&sent);
     let rule = "an SPM follows each of the first 8 packets";
     expect_that(rule, "8 runs of 1 ODATA between SPMs", runs.starts_with(&[1; 8]), &runs);
 
@@ -253,9 +249,38 @@ fn part_c_spms_go_out_while_data_flow() {
         &runs,
     );
 
+    // The first 8 packets are those of the session, even if the window holds fewer than 8.
+    for window in [1, 4, 10] {
+        check_spms_at_a_steady_rate(window);
+        check_spms_in_a_burst(window);
+    }
+}
+
+/// Returns the numbers of ODATA packets before, between and after the SPMs that were multicast.
+fn runs_between_spms(sent: &[Sent<Packet>]) -> Vec<usize> {
+    let packets = multicast(sent, &["ODATA", "SPM"]);
+    packets.split(|packet| matches!(packet, Packet::Spm { .. })).map(<[Packet]>::len).collect()
+}
+
+/// Publishes a message of 12 packets when the bucket holds the tokens for all of them.
+fn check_spms_in_a_burst(window: u32) {
+    let mut source = source(window);
+
+    // A packet carries 1,426 bytes of the stream, so 16,000 bytes need 12 packets.
+    let sent = publish(&mut source, &"x".repeat(16_000));
+
+    let rule = format!(
+        "in a burst of 12 packets, an SPM follows only each of the first 8 \
+         (runs of ODATA between SPMs, with a window of {window})"
+    );
+    expect(rule, vec![1, 1, 1, 1, 1, 1, 1, 1, 4], runs_between_spms(&sent));
+}
+
+/// Publishes 20 packets per second for more than 2 s.
+fn check_spms_at_a_steady_rate(window: u32) {
     // The bucket lets a packet pass every 50 ms, so the 20th packet after an SPM leaves exactly 1 s after it.
     let cost = NEWS_COST;
-    let mut source = source_at(Pace { rate: 20 * cost, burst: cost, window: 10 });
+    let mut source = source_at(Pace { rate: 20 * cost, burst: cost, window });
 
     // Send the first 8 packets, those of two whole seconds, and 1 more, which starts the last run.
     let packet_count = 8 + 20 + 20 + 1;
@@ -265,13 +290,11 @@ fn part_c_spms_go_out_while_data_flow() {
         sent.extend(source.fire_next_timer().expect("the rate timer is set").1);
     }
 
-    let runs: Vec<usize> =
-        self::multicast(&sent, &["ODATA", "SPM"]).split(is_spm).map(<[Packet]>::len).collect();
-    expect(
-        "at 20 packets per second, an SPM follows each of the first 8, and then every 20th (runs of ODATA between SPMs)",
-        vec![1, 1, 1, 1, 1, 1, 1, 1, 20, 20, 1],
-        runs,
+    let rule = format!(
+        "at 20 packets per second, an SPM follows each of the first 8, and then every 20th \
+         (runs of ODATA between SPMs, with a window of {window})"
     );
+    expect(rule, vec![1, 1, 1, 1, 1, 1, 1, 1, 20, 20, 1], runs_between_spms(&sent));
 }
 
 #[test]

@@ -814,6 +814,30 @@ fn part_d_confirmation_of_another_nak_keeps_the_own_back() {
     receiver.receive(SOURCE, self::ncf(&[0, 1, 2, 3]));
     let rule = "an NCF confirms packets 1 and 3, although it also lists packets that have arrived";
     expect(rule, Some(Patience::default().repair), wait_for(&receiver, &Timer::Repair));
+
+    // An NCF may list its packets in any order, so the newest one may come first, in the middle or last.
+    for first in STARTS {
+        for offsets in [[2, 1, 0], [0, 2, 1], [1, 0, 2]] {
+            check_ncf_of_new_packets(first, offsets);
+        }
+    }
+}
+
+/// A receiver expects packet `first`, and an NCF lists that packet and the next two, in the order of `offsets`.
+fn check_ncf_of_new_packets(first: Sqn, offsets: [u32; 3]) {
+    let mut receiver = receiver_from(first.0);
+    let listed = offsets.map(|offset| first.plus(offset).0);
+
+    receiver.receive(SOURCE, ncf(&listed));
+
+    let rule = format!("an NCF for {listed:?} confirms all three packets (the time until `Timer::Repair`)");
+    expect(rule, Some(Patience::default().repair), wait_for(&receiver, &Timer::Repair));
+
+    // No repair arrives. The first timer starts a back-off, and the second sends the NAK.
+    fire_repair_timer(&mut receiver);
+    let requested: BTreeSet<u32> = fire_repair_timer(&mut receiver).into_iter().collect();
+    let rule = format!("an NCF for {listed:?} shows that all three packets exist (the packets in the NAK)");
+    expect(rule, BTreeSet::from(listed), requested);
 }
 
 /// Packet 0 is missing. Its first NAK gets no NCF, and its second gets an NCF but no repair.

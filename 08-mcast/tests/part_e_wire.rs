@@ -135,6 +135,21 @@ fn constructed() -> Vec<(Packet, Vec<u8>)> {
     cases
 }
 
+/// Returns the ODATA and RDATA packets of [`constructed`], each with an unknown option before its payload.
+fn data_with_options() -> Vec<(Packet, Vec<u8>)> {
+    // The fixed fields of ODATA and RDATA end at this byte.
+    const FIELDS_END: usize = 24;
+    let mut cases = Vec::new();
+    for (packet, mut bytes) in constructed() {
+        if matches!(packet, Packet::Odata { .. } | Packet::Rdata { .. }) {
+            bytes[OPTIONS_BYTE] |= HAS_OPTIONS;
+            bytes.splice(FIELDS_END..FIELDS_END, hex(UNKNOWN_OPTION));
+            cases.push((packet, sealed(bytes)));
+        }
+    }
+    cases
+}
+
 /// Each kind of packet is encoded, and compared with a captured datagram or with one built from the handout.
 #[test]
 fn part_e_packets_have_the_bytes_of_libzmq() {
@@ -189,6 +204,11 @@ fn part_e_datagrams_of_libzmq_are_read() {
         bytes.splice(old, hex(options));
 
         expect("unknown options are skipped", Ok(packet), decode(&sealed(bytes), PORT));
+    }
+
+    // Options may precede a payload of any size, even an empty one.
+    for (packet, bytes) in data_with_options() {
+        expect("options are skipped whatever the payload's size", Ok(packet), decode(&bytes, PORT));
     }
 
     // These types are not in the handout's table, but each is next to one that is.
@@ -300,15 +320,12 @@ fn part_e_data_are_as_long_as_their_head_says() {
     }
 
     // The payload's length also counts when options precede it.
-    let (_, mut bytes) = golden().swap_remove(ODATA);
-    bytes[OPTIONS_BYTE] |= HAS_OPTIONS;
-    // The fixed fields of an ODATA end at byte 24.
-    bytes.splice(24..24, hex(UNKNOWN_OPTION));
-    bytes.push(0);
-
-    let got = decode(&sealed(bytes), PORT);
-    let rule = "an extra byte after an ODATA with options is rejected";
-    expect_that(rule, "WireError::Length", matches!(got, Err(WireError::Length(_))), got);
+    for (packet, mut bytes) in data_with_options() {
+        bytes.push(0);
+        let got = decode(&bytes, PORT);
+        let rule = format!("an extra byte after {packet:?} with options is rejected");
+        expect_that(rule, "WireError::Length", matches!(got, Err(WireError::Length(_))), got);
+    }
 
     // Cut each datagram at every byte after its 16-byte header, which the provided code checks. `sealed`
     // corrects the checksum, so that only the length is wrong.

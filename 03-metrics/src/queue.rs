@@ -89,7 +89,7 @@ impl<T> Offer<T> {
 
 impl<T> Take<T> {
     /// Dequeues up to `max_items` items in FIFO order, and leaves the rest in the queue. A `max_items` of 0
-    /// counts as 1.
+    /// counts as 1. It may be far larger than the queue: `usize::MAX` dequeues every item.
     ///
     /// It blocks for up to `wait` until the first item arrives, but does not wait for further items. Returns
     /// an empty vector after the full `wait`, or once the queue is empty and has no senders.

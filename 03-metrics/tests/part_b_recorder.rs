@@ -111,6 +111,20 @@ fn part_b_what_is_taken_makes_room() {
         "`take`",
         check_a_queue_until_its_sender_is_gone,
     );
+    without_blocking("`take` does not block when items are queued", "`take`", check_a_batch_without_a_limit);
+}
+
+/// A caller that wants the whole backlog passes the largest limit, for which no memory can be reserved.
+fn check_a_batch_without_a_limit() {
+    const BACKLOG: usize = 10_000;
+    let (offer, take) = bounded(BACKLOG);
+    for number in 0..BACKLOG {
+        offer.offer(number);
+    }
+
+    let batch = take.take(usize::MAX, NO_WAIT);
+
+    expect("`take(usize::MAX, ..)` returns every queued item; number of items", BACKLOG, batch.len());
 }
 
 /// A queue overflows, accepts an item again, and is emptied after its sender is dropped.

@@ -280,8 +280,15 @@ fn part_a_a_field_is_where_the_vtable_says_or_absent() {
         );
         expect(rule, Ok(position), table.field(id));
     }
-    let far = table.field(u16::MAX);
-    expect("field 65535 is beyond the end of the vtable, and so absent", Ok(None), far);
+    // The position of a large id's entry does not fit in 16 bits, and must not wrap around to another entry.
+    const FIRST_OVERFLOWING_ID: u16 = u16::MAX / 2 - 1;
+    for id in [1 << 8, 1 << 14, FIRST_OVERFLOWING_ID, 1 << 15, u16::MAX] {
+        expect(
+            format!("field {id} is beyond the end of the vtable, and so absent"),
+            Ok(None),
+            table.field(id),
+        );
+    }
     // An 8-byte vtable in which field 0 is absent and field 1 is present.
     let bytes =
         [&12_u32.to_le_bytes()[..], &[8, 0, 8, 0, 0, 0, 4, 0], &8_i32.to_le_bytes(), &77_u32.to_le_bytes()]

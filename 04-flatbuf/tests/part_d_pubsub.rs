@@ -286,13 +286,18 @@ async fn follow_connected(
 /// Starts a publisher that sends the encoded `messages`, and connects a subscriber whose size limit is the 80
 /// bytes of [`golden::DATA`].
 async fn subscribe_to_script(tasks: &mut Tasks, messages: Vec<u8>) -> Subscriber {
+    let limits = Limits { longest: golden::DATA.len(), ..Limits::default() };
+    subscribe_with_limits(tasks, messages, limits).await
+}
+
+/// Starts a publisher that sends the encoded `messages`, and connects a subscriber that has `limits`.
+async fn subscribe_with_limits(tasks: &mut Tasks, messages: Vec<u8>, limits: Limits) -> Subscriber {
     let (listener, endpoint) = raw_peer::listen().await;
     tasks.spawn(async move {
         let mut stream = raw_peer::accept(&listener).await;
         stream.write_all(&messages).await.unwrap();
         std::future::pending::<()>().await;
     });
-    let limits = Limits { longest: golden::DATA.len(), ..Limits::default() };
     let connected = await_or_task_panic(tasks, Subscriber::connect(&endpoint, limits, TIMEOUT)).await;
     connected.expect("the test's publisher is listening")
 }
@@ -486,7 +491,7 @@ fn part_d_what_a_view_shows_lies_in_the_frame() {
 }
 
 /// Samples without a name, with an invalid timestamp, or after a gap or restart are reported with their gap
-/// and latency. The subscriber's own size limit applies.
+/// and latency. The subscriber's own limits apply, whether they are above or below the defaults.
 #[test]
 fn part_d_unusual_samples_are_reported() {
     run_test(async {
@@ -534,7 +539,42 @@ fn part_d_unusual_samples_are_reported() {
             counters(8, 3 + 2, 1, 0),
             counters(stream.received, stream.missed, stream.again, stream.odd),
         );
+
+        check_each_limit_applies().await;
     });
+}
+
+/// Each subscriber changes one of the default limits, which reverses the verdict on a well-formed sample.
+async fn check_each_limit_applies() {
+    let default = Limits::default();
+    let mut large = golden::DATA.to_vec();
+    large.resize(default.longest + 1, 0);
+    let cases = [
+        (Limits { longest: large.len(), ..default }, &large[..], "accepted"),
+        (Limits { depth: 0, ..default }, golden::DATA, "rejected"),
+        (Limits { looks: 0, ..default }, golden::DATA, "rejected"),
+    ];
+
+    for (limits, buffer, expected) in cases {
+        // Some of these limits would reject END too, so a run of invalid messages makes `follow` return.
+        let mut messages = raw_peer::frame(buffer);
+        for _ in 0..MOST_REFUSED {
+            messages.extend(raw_peer::frame(b"junk"));
+        }
+        let mut tasks = Tasks::new();
+        let mut subscriber = subscribe_with_limits(&mut tasks, messages, limits).await;
+
+        let mut verdicts = Vec::new();
+        let on_event = |event: Told<'_>| match event {
+            Told::Sample { .. } => verdicts.push("accepted"),
+            Told::Refused(_) => verdicts.push("rejected"),
+        };
+        let listen = follow_connected(&mut subscriber, || 0, on_event);
+        let _ = await_or_task_panic(&mut tasks, listen).await;
+
+        let rule = format!("a sample is verified under `self.limits` ({} bytes, {limits:?})", buffer.len());
+        expect(rule, Some(expected), verdicts.first().copied());
+    }
 }
 
 /// With two scripted clocks, every timestamp and every latency is correct.

@@ -91,7 +91,9 @@ impl Proposer {
     ///
     /// A proposer that knows the decision replies with `Chosen`. An idle proposer runs a ballot to find it
     /// out, even if it has no value of its own. In all other phases, no reply is needed, because the learner
-    /// will ask again.
+    /// will ask again. An `Ask` never interrupts a ballot, and neither ends nor restarts a backoff.
+    ///
+    /// A ballot that an `Ask` starts is persisted, retransmitted, retried and completed like any other.
     pub fn ask(&mut self, learner: NodeId, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: answer a learner that asks
         match &self.phase {

@@ -208,9 +208,13 @@ fn part_b_proposes_the_value_of_the_highest_proposal_reported() {
     // In the first pair, the lower ballot has the higher proposer ID. In the second, the rounds are equal.
     let ordered_by_round = (old(0, 8), old(1, 0));
     let ordered_by_id = (old(1, 0), old(1, 6));
+    // One of the two reports may also come from an earlier ballot of the proposer itself.
+    let own_ballot = Ballot { round: 0, proposer: ME };
+    let own_is_higher = (old(0, 6), own_ballot);
+    let own_is_lower = (own_ballot, old(1, 0));
     let arrival_orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
 
-    for (lower, higher) in [ordered_by_round, ordered_by_id] {
+    for (lower, higher) in [ordered_by_round, ordered_by_id, own_is_higher, own_is_lower] {
         // Neither the most frequent report nor the order of the values or of the promises may decide. The
         // empty value and the proposer's own, red, count like any other.
         for (wrong, right) in [("green", "blue"), ("blue", "green"), ("green", ""), ("green", "red")] {

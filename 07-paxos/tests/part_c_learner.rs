@@ -248,6 +248,28 @@ fn part_c_begins_a_higher_ballot_after_a_lost_duel() {
         "rule broken: a rejected proposer keeps its waiting clients\n  expected: {chosen:?} → {CLIENT}\n  got: {}",
         describe(&sent)
     );
+
+    check_rival_in_same_round(rival);
+}
+
+/// A rival starts the same round as the proposer, and wins because it has the higher ID.
+fn check_rival_in_same_round(rival: NodeId) {
+    // The Nack arrives in phase 1 if no acceptor has promised, and in phase 2 if 2 of 3 have.
+    for promising_acceptors in [&A[..0], &A[..2]] {
+        let (mut solo, ballot) = proposer_in_phase_1();
+        for acceptor in promising_acceptors {
+            solo.receive(*acceptor, Message::Promise { ballot, accepted: None });
+        }
+
+        let promised = Ballot { proposer: rival, ..ballot };
+        solo.receive(A[2], Message::Nack { ballot, promised });
+
+        let next = next_ballot(&mut solo);
+        assert!(
+            next > promised,
+            "rule broken: the next ballot is above a promised one of the same round\n  expected: a ballot above {promised}\n  got: ballot {next}"
+        );
+    }
 }
 
 #[test]
@@ -256,8 +278,11 @@ fn part_c_ignores_a_nack_of_a_ballot_that_is_over() {
     let promised = Ballot { round: 6, proposer: NodeId(7) };
     solo.receive(A[0], Message::Nack { ballot: first, promised });
     let second = next_ballot(&mut solo);
-    // A delayed Nack of the first ballot must not affect the second.
+
+    // A delayed Nack of the first ballot must not affect the second, even if its promise is above both.
+    let above_both = Ballot { round: second.round + 1, ..promised };
     solo.receive(A[1], Message::Nack { ballot: first, promised });
+    solo.receive(A[0], Message::Nack { ballot: first, promised: above_both });
     solo.receive(A[1], Message::Promise { ballot: second, accepted: None });
     let sent = solo.receive(A[2], Message::Promise { ballot: second, accepted: None });
     assert!(
@@ -265,14 +290,21 @@ fn part_c_ignores_a_nack_of_a_ballot_that_is_over() {
         "rule broken: a late Nack does not end a newer ballot\n  expected: Accepts for ballot {second}\n  got: {}",
         describe(&sent)
     );
-    // A Nack from the minority does not undo the decision either.
+
+    // Duplicates of both Nacks arrive in phase 2, before the votes.
+    solo.receive(A[1], Message::Nack { ballot: first, promised });
+    solo.receive(A[0], Message::Nack { ballot: first, promised: above_both });
     let red = Proposal { ballot: second, value: Value::from("red") };
     solo.receive(A[1], Message::Accepted(red.clone()));
-    solo.receive(A[2], Message::Accepted(red));
-    solo.receive(
-        A[0],
-        Message::Nack { ballot: second, promised: Ballot { round: second.round + 1, ..promised } },
+    let sent = solo.receive(A[2], Message::Accepted(red));
+    assert!(
+        sent.iter().any(|sent| matches!(sent.message, Message::Chosen { .. })),
+        "rule broken: a late Nack does not end a newer ballot\n  expected: a Chosen after 2 of 3 acceptors have accepted ballot {second}\n  got: {}",
+        describe(&sent)
     );
+
+    // A Nack from the minority does not undo the decision either.
+    solo.receive(A[0], Message::Nack { ballot: second, promised: above_both });
     let sent = solo.receive(CLIENT, Message::Request { value: Value::from("red") });
     assert!(
         sent.iter().any(|sent| matches!(sent.message, Message::Chosen { .. })),

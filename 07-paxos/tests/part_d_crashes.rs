@@ -83,6 +83,41 @@ fn part_d_keeps_its_promise_over_a_crash() {
         "rule broken: (4) a promise survives a crash\n  expected: a Nack of ballot 6.0, because 7.1 was accepted\n  got: {}",
         describe(&sent)
     );
+
+    // A promise that replaces an earlier one must be durable too, whichever part of the ballot has changed.
+    let same_round = (ballot(1, P1), ballot(1, P2));
+    let same_proposer = (ballot(1, P1), ballot(3, P1));
+    let lower_id = (ballot(1, P2), ballot(2, P1));
+    for (lower, higher) in [same_round, same_proposer, lower_id] {
+        check_raised_promise(lower, higher);
+    }
+}
+
+/// An acceptor promises `lower` and then `higher`, each by a `Prepare` or an `Accept`. After a crash, it must
+/// refuse `lower`.
+fn check_raised_promise(lower: Ballot, higher: Ballot) {
+    let messages = |ballot: Ballot| {
+        [Message::Prepare { ballot }, Message::Accept(Proposal { ballot, value: Value::from("red") })]
+    };
+
+    for first in messages(lower) {
+        for second in messages(higher) {
+            let mut acceptor = acceptor();
+            acceptor.receive(lower.proposer, first.clone());
+            let sent = acceptor.receive(higher.proposer, second.clone());
+            expect_durable("(4) a promise is durable before it is sent", &sent);
+
+            acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
+            let sent = acceptor.receive(lower.proposer, Message::Prepare { ballot: lower });
+
+            let nack = Message::Nack { ballot: lower, promised: higher };
+            assert!(
+                sent.iter().any(|sent| sent.message == nack),
+                "rule broken: (4) the latest promise survives a crash\n  expected: {nack:?} after {first:?}, {second:?} and a crash\n  got: {}",
+                describe(&sent)
+            );
+        }
+    }
 }
 
 /// An acceptor accepts red, crashes and loses its unsynced writes. Its next `Promise` must still report red.

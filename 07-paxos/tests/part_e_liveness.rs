@@ -20,6 +20,7 @@ const PROPOSERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const ACCEPTOR: NodeId = NodeId(3);
 const LEARNER: NodeId = NodeId(4);
 const CLIENT: NodeId = NodeId(5);
+const OTHER_ACCEPTOR: NodeId = NodeId(6);
 
 /// A timeout that is longer than any run, so that its timer never fires.
 const NEVER: Duration = Duration::from_secs(3600);
@@ -32,11 +33,8 @@ const fn ms(count: u64) -> Duration {
 }
 
 /// Returns a proposer for which one acceptor is a majority.
-fn proposer(seed: u64) -> Solo<Node> {
-    Solo::start_with(seed, PROPOSERS[0], || {
-        Node::Proposer(Proposer::new(vec![ACCEPTOR], Timeouts::default()))
-    })
-    .0
+fn proposer(seed: u64, timeouts: Timeouts) -> Solo<Node> {
+    Solo::start_with(seed, PROPOSERS[0], move || Node::Proposer(Proposer::new(vec![ACCEPTOR], timeouts))).0
 }
 
 /// Returns the ballot of the first `Prepare` in `sent`, which `rule` requires.
@@ -49,37 +47,70 @@ fn expect_prepare(rule: &str, sent: &[Sent<Message>]) -> Ballot {
     ballot.unwrap_or_else(|| panic!("rule broken: {rule}\n  expected: a Prepare\n  got: {}", describe(sent)))
 }
 
+/// Asserts that `sent` contains `message` for the node `to`, which `rule` requires.
+#[track_caller]
+fn expect_sent(rule: &str, sent: &[Sent<Message>], to: NodeId, message: &Message) {
+    assert!(
+        sent.iter().any(|sent| sent.to == to && sent.message == *message),
+        "rule broken: {rule}\n  expected: {message:?} → {to}\n  got: {}",
+        describe(sent)
+    );
+}
+
+/// Fires a node's timers up to `timer`. Returns the messages that it sends then, or none if `timer` never fires.
+fn fire_until(solo: &mut Solo<Node>, timer: Timer) -> Vec<Sent<Message>> {
+    const MAX_TIMER_FIRINGS: usize = 1_000;
+    for _ in 0..MAX_TIMER_FIRINGS {
+        let Some((fired, sent)) = solo.fire_next_timer() else { break };
+        if fired == timer {
+            return sent;
+        }
+    }
+    Vec::new()
+}
+
+/// Returns the time until `Timer::BackOff` fires, if it is set.
+fn remaining_backoff(solo: &Solo<Node>) -> Option<Duration> {
+    solo.timers().find(|(timer, _)| **timer == Timer::BackOff).map(|(_, delay)| delay)
+}
+
+/// The phase in which a ballot is rejected.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum RejectedIn {
+    Phase1,
+    Phase2,
+}
+
 /// Rejects `REJECTIONS` ballots of one proposer, and returns its backoff after each rejection.
-fn backoffs(seed: u64) -> Vec<Duration> {
-    let mut solo = proposer(seed);
+fn backoffs(seed: u64, timeouts: Timeouts, phase: RejectedIn) -> Vec<Duration> {
+    let mut solo = proposer(seed, timeouts);
     let mut sent = solo.receive(CLIENT, Message::Request { value: Value::from("red") });
 
-    let reject = |_| {
+    let mut delays = Vec::new();
+    for _ in 0..REJECTIONS {
         let ballot = expect_prepare("a rejected proposer starts a new ballot after its backoff", &sent);
-        // The acceptor has promised the same round to a proposer with a higher ID.
-        solo.receive(
-            ACCEPTOR,
-            Message::Nack { ballot, promised: Ballot { proposer: PROPOSERS[1], ..ballot } },
-        );
-        let backoff = solo.timers().find(|(timer, _)| **timer == Timer::BackOff).map(|(_, delay)| delay);
+        if phase == RejectedIn::Phase2 {
+            solo.receive(ACCEPTOR, Message::Promise { ballot, accepted: None });
+        }
 
-        // Fire at most 1,000 timers, until the backoff ends and the next ballot starts.
-        let mut reactions = (0..1_000).map_while(|_| solo.fire_next_timer());
-        sent =
-            reactions.find(|(timer, _)| *timer == Timer::BackOff).map(|(_, sent)| sent).unwrap_or_default();
-        backoff.unwrap_or_default()
-    };
-    (0..REJECTIONS).map(reject).collect()
+        // The acceptor has promised the same round to a proposer with a higher ID.
+        let promised = Ballot { proposer: PROPOSERS[1], ..ballot };
+        solo.receive(ACCEPTOR, Message::Nack { ballot, promised });
+        delays.push(remaining_backoff(&solo).unwrap_or_default());
+
+        sent = fire_until(&mut solo, Timer::BackOff);
+    }
+    delays
 }
 
 /// Checks that the backoff is random, grows with the rejections, and stays within its bounds.
-fn check_backoff() {
+fn check_backoff(timeouts: Timeouts, phase: RejectedIn) {
     // There is one run for each of 20 seeds. `after(n)` is the sorted set of their backoffs after rejection n.
-    let runs: Vec<Vec<Duration>> = (0..20).map(backoffs).collect();
+    let runs: Vec<Vec<Duration>> = (0..20).map(|seed| backoffs(seed, timeouts, phase)).collect();
     let after = |rejections: usize| runs.iter().map(|run| run[rejections - 1]).collect::<BTreeSet<_>>();
     let early = after(1);
     let late = after(REJECTIONS);
-    let min = Timeouts::default().back_off;
+    let min = timeouts.back_off;
 
     // The backoffs must differ between seeds after 5 rejections. The first range may be too narrow for that.
     assert!(
@@ -91,7 +122,7 @@ fn check_backoff() {
     // The longest late backoff must be more than 1.5 times the longest early one.
     assert!(
         late.last() > early.last().map(|max| *max * 3 / 2).as_ref(),
-        "rule broken: the range of the backoff grows with the rejections\n  expected: clearly longer delays after 70 rejections than after 1\n  got: at most {:?} and {:?}",
+        "rule broken: the range of the backoff grows with the rejections\n  expected: clearly longer delays after 70 rejections than after 1\n  got: at most {:?} and {:?}, with back_off = {min:?} and rejections in {phase:?}",
         late.last().unwrap(),
         early.last().unwrap()
     );
@@ -145,23 +176,32 @@ fn check_polling() {
 
     expect_no_ask("a learner without proposers does nothing", poll(&mut learner(&[])));
 
-    // With 3 acceptors, a learner needs 2 votes. It receives 1, and the others are lost.
+    // With 3 acceptors, a learner needs 2 votes. It receives 1, and the others are delayed.
     let (mut solo, _) =
         Solo::start(LEARNER, || Node::Learner(Learner::new(PROPOSERS.to_vec(), 3, Timeouts::default())));
     let ballot = Ballot { round: 1, proposer: PROPOSERS[0] };
-    solo.receive(ACCEPTOR, Message::Accepted(Proposal { ballot, value: Value::from("red") }));
+    let vote = Message::Accepted(Proposal { ballot, value: Value::from("red") });
+    solo.receive(ACCEPTOR, vote.clone());
     let sent = poll(&mut solo);
     assert!(
         sent.iter().any(|sent| sent.message == Message::Ask),
         "rule broken: a learner asks until it has learned the value, even if it has some votes\n  expected: an Ask\n  got: {}",
         describe(&sent)
     );
+
+    // No proposer replies, but the second vote arrives.
+    solo.receive(OTHER_ACCEPTOR, vote);
+    let outputs = solo.take_outputs();
+    assert!(
+        outputs == [paxos::Output::Learned(Value::from("red"))],
+        "rule broken: a learner keeps its votes when it asks\n  expected: red is learned from one vote before the Ask and one after it\n  got: outputs {outputs:?}"
+    );
 }
 
 /// Checks how a proposer answers an `Ask` in each phase.
 fn check_answers() {
     let seed = 0;
-    let mut solo = proposer(seed);
+    let mut solo = proposer(seed, Timeouts::default());
 
     // Nothing is chosen yet, so the learner asks twice in vain.
     for _ in 0..2 {
@@ -194,11 +234,80 @@ fn check_answers() {
 
     // The learner asks after the decision.
     let sent = solo.receive(LEARNER, Message::Ask);
+    expect_sent("a proposer that knows the decision replies to an Ask", &sent, LEARNER, &chosen);
+}
+
+/// A learner's `Ask` starts a ballot at a proposer that has no value and no clients. The proposer must still
+/// retransmit, back off, retry, and record the decision.
+fn check_ballot_without_clients() {
+    const START: &str = "an idle proposer starts a ballot for a learner";
+    const RESEND: &str = "a ballot without clients is retransmitted like any other";
+    let seed = 0;
+    let mut solo = proposer(seed, Timeouts::default());
+
+    // The first Prepare is lost.
+    let first = expect_prepare(START, &solo.receive(LEARNER, Message::Ask));
+    let sent = fire_until(&mut solo, Timer::Resend);
+    expect_sent(RESEND, &sent, ACCEPTOR, &Message::Prepare { ballot: first });
+
+    // The acceptor refuses the retransmission, because it has accepted red in a rival's ballot.
+    let rival_ballot = Ballot { proposer: PROPOSERS[1], ..first };
+    solo.receive(ACCEPTOR, Message::Nack { ballot: first, promised: rival_ballot });
+    let Some(backoff) = remaining_backoff(&solo) else {
+        panic!(
+            "rule broken: a rejected proposer backs off even if it has no value\n  expected: Timer::BackOff is set\n  got: the timers {:?}",
+            solo.timers().collect::<Vec<_>>()
+        )
+    };
+
+    // The learner asks again during the backoff.
+    let sent = solo.receive(LEARNER, Message::Ask);
+    let has_prepared = sent.iter().any(|sent| matches!(sent.message, Message::Prepare { .. }));
+    let remaining = remaining_backoff(&solo);
     assert!(
-        sent.iter().any(|sent| sent.to == LEARNER && sent.message == chosen),
-        "rule broken: a proposer that knows the decision replies to an Ask\n  expected: {chosen:?} → {LEARNER}\n  got: {}",
+        !has_prepared && remaining == Some(backoff),
+        "rule broken: an Ask neither ends nor restarts a backoff\n  expected: no Prepare, and a remaining backoff of {backoff:?}\n  got: {}, and a remaining backoff of {remaining:?}",
         describe(&sent)
     );
+
+    // The next ballot finds red, and its first Accept is lost.
+    let sent = fire_until(&mut solo, Timer::BackOff);
+    let second = expect_prepare("a proposer retries after its backoff even if it has no clients", &sent);
+    let report = Proposal { ballot: rival_ballot, value: Value::from("red") };
+    solo.receive(ACCEPTOR, Message::Promise { ballot: second, accepted: Some(report) });
+    let red = Proposal { ballot: second, value: Value::from("red") };
+    let sent = fire_until(&mut solo, Timer::Resend);
+    expect_sent(RESEND, &sent, ACCEPTOR, &Message::Accept(red.clone()));
+
+    // The acceptor accepts the retransmission, but its message to the learner is lost.
+    solo.receive(ACCEPTOR, Message::Accepted(red.clone()));
+    let sent = solo.receive(LEARNER, Message::Ask);
+    let chosen = Message::Chosen { value: red.value };
+    expect_sent("a proposer records the decision even if it has no clients", &sent, LEARNER, &chosen);
+}
+
+/// A proposer starts a ballot for a learner and crashes, 3 times in a row. It must never reuse a ballot.
+fn check_crash_without_clients() {
+    const RULE: &str = "(7) a ballot that an Ask starts is durable like any other";
+    let seed = 0;
+    let mut solo = proposer(seed, Timeouts::default());
+    let mut used_ballots = Vec::new();
+
+    for _ in 0..3 {
+        let sent = solo.receive(LEARNER, Message::Ask);
+        let ballot = expect_prepare("an idle proposer starts a ballot for a learner", &sent);
+        assert!(
+            sent.iter().all(|sent| sent.durable),
+            "rule broken: {RULE}\n  expected: write, sync, then send\n  got: the Prepare of ballot {ballot} was sent before the sync"
+        );
+        assert!(
+            used_ballots.iter().all(|used: &Ballot| *used < ballot),
+            "rule broken: {RULE}\n  expected: a ballot above {used_ballots:?}, which were used before the crash\n  got: ballot {ballot}"
+        );
+
+        used_ballots.push(ballot);
+        solo.crash_and_restart(simnet::DiskOutcome::LoseUnsynced);
+    }
 }
 
 /// Each proposer is close to one half of the acceptors and far from the other, and a majority needs both
@@ -236,7 +345,13 @@ fn part_e_two_proposers_end_their_duel() {
         });
     }
 
-    check_backoff();
+    // The backoff must grow in whichever phase the ballots are rejected.
+    check_backoff(Timeouts::default(), RejectedIn::Phase1);
+    check_backoff(Timeouts::default(), RejectedIn::Phase2);
+
+    // Its range must follow the setting. These timeouts suit a network that is 50 times slower.
+    let slow_timeouts = Timeouts { resend: ms(2_000), back_off: ms(1_000), ..Timeouts::default() };
+    check_backoff(slow_timeouts, RejectedIn::Phase1);
 }
 
 /// The smallest cluster has 1 proposer, 1 acceptor and 1 learner. A client requests red, and nothing fails.
@@ -377,6 +492,8 @@ fn part_e_a_value_is_found_again_when_only_acceptors_remember() {
     });
 
     check_answers();
+    check_ballot_without_clients();
+    check_crash_without_clients();
 }
 
 /// Each seed generates a cluster and a storm with network faults, crashes and disk faults. Then the faults

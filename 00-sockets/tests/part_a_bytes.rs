@@ -476,6 +476,10 @@ fn part_a_a_frame_is_its_length_and_its_payload() {
     expect("a length equal to the limit is allowed", Ok(300), frame::announced([0, 0, 1, 44], 300));
     let refused = frame::announced([0, 0, 1, 45], 300);
     expect("a length above the limit is rejected", Err(TooLong { announced: 301, limit: 300 }), refused);
+
+    let rule = "a limit of 0 allows only an empty payload";
+    expect(rule, Ok(0), frame::announced([0; 4], 0));
+    expect(rule, Err(TooLong { announced: 1, limit: 0 }), frame::announced([0, 0, 0, 1], 0));
 }
 
 /// A header that announces 4 GiB is rejected before any allocation.
@@ -512,6 +516,26 @@ fn part_a_a_hostile_length_is_refused_before_anything_is_allocated() {
     decoder.push(&above_limit);
     expect(rule, Err(refused), decoder.next_frame());
     let read = read_frame(&mut &above_limit[..], 3);
+    let holds = matches!(&read, Err(StreamError::TooLong(why)) if *why == refused);
+    expect_that(rule, &format!("{refused:?}"), holds, read);
+
+    check_that_zero_is_a_limit();
+}
+
+/// An empty frame and a frame of one byte arrive at a receiver whose limit is 0.
+fn check_that_zero_is_a_limit() {
+    let rule = "a limit of 0 allows only an empty payload";
+    let bytes = framed(&[b"", b"a"]);
+    let refused = TooLong { announced: 1, limit: 0 };
+
+    let mut decoder = Decoder::new(0);
+    decoder.push(&bytes);
+    expect(rule, Ok(Some(vec![])), decoder.next_frame());
+    expect(rule, Err(refused), decoder.next_frame());
+
+    let mut stream = &bytes[..];
+    expect(rule, Ok(Some(vec![])), read_frame(&mut stream, 0).map_err(|error| error.to_string()));
+    let read = read_frame(&mut stream, 0);
     let holds = matches!(&read, Err(StreamError::TooLong(why)) if *why == refused);
     expect_that(rule, &format!("{refused:?}"), holds, read);
 }

@@ -19,7 +19,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, Tc
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use test_server::{Peer, StopOnSuccess, TEST_TIMEOUT, TestServer, expect_full_wait, framed, request};
+use test_server::{
+    GROWING_TIMEOUTS, Peer, StopOnSuccess, TEST_TIMEOUT, TestServer, expect_full_wait, framed, request,
+};
 
 const CONCURRENT_MODELS: [Model; 3] = [Model::Threads, Model::Poll, Model::Async];
 
@@ -32,6 +34,9 @@ const HUGE_REPLY_BYTES: usize = 512 * 1024;
 /// The length of a reply that exceeds small socket buffers, but by less than `MAX_UNSENT_BYTES`. The event loop then
 /// has unsent bytes, and still reads.
 const LARGE_REPLY_BYTES: usize = 80 * 1024;
+
+/// The payload to which an echo service sends no reply.
+const NEEDS_NO_REPLY: &[u8] = b"quiet";
 
 fn expected(number: u64) -> Reply {
     factorial(number).map_or(Reply::TooLarge(number), Reply::Factorial)
@@ -344,13 +349,13 @@ fn part_b_however_requests_are_cut_each_is_answered_once_in_order() {
         expect(rule, 1 + 100, server.answered());
 
         check_that_every_payload_reaches_the_service_once(model);
+        check_that_decoding_continues_after_any_request(model);
         check_that_long_replies_arrive_whole(model);
     }
 }
 
 /// An echo service gets requests that are empty, repeated, as long as the limit, or need no reply.
 fn check_that_every_payload_reaches_the_service_once(model: Model) {
-    const NEEDS_NO_REPLY: &[u8] = b"quiet";
     // This limit is above the default, and above the size of one read.
     let longest = pattern(20_000);
     let settings = Settings { longest_frame: longest.len(), ..Settings::default() };
@@ -379,6 +384,25 @@ fn check_that_every_payload_reaches_the_service_once(model: Model) {
     sent_lengths.extend(pipelined.map(<[u8]>::len));
     let rule = format!("{model}: `house.answer` is called once per request (payload lengths are shown)");
     expect(rule, sent_lengths, lengths.try_iter().collect());
+}
+
+/// Requests with no reply or an empty one arrive in one read with others. No further input follows, so a request that
+/// stays in the decoder is never answered.
+fn check_that_decoding_continues_after_any_request(model: Model) {
+    let pipelined: [&[u8]; 6] = [NEEDS_NO_REPLY, b"first", NEEDS_NO_REPLY, NEEDS_NO_REPLY, b"", b"last"];
+    let requests = pipelined.map(framed).concat();
+    let echo =
+        Arc::new(|payload: &[u8]| if payload == NEEDS_NO_REPLY { None } else { Some(payload.to_vec()) });
+
+    let (_server, mut peer) =
+        TestServer::start_with_service(model, Settings::default(), echo, |peer| peer.send(&requests));
+
+    let rule = format!("{model}: every request of a read is answered, even after one that needs no reply");
+    for payload in pipelined {
+        if payload != NEEDS_NO_REPLY {
+            peer.expect_payload(&rule, payload);
+        }
+    }
 }
 
 /// Three requests arrive in one read, and the first reply alone fills the buffers. No further input follows.
@@ -609,6 +633,48 @@ fn part_b_a_silent_client_is_closed() {
         ending_of_a_client_that_never_reads(Model::Poll, LARGE_REPLY_BYTES, Duration::from_millis(500));
     let holds = matches!(ending, Ending::Silent | Ending::Done);
     expect_that("poll: the idle timeout also closes a draining connection", "Silent or Done", holds, ending);
+
+    for model in Model::ALL {
+        check_that_a_slow_sender_is_not_idle(model);
+    }
+}
+
+/// The client takes longer than the idle timeout to send one request, but each of its pauses is much shorter.
+fn check_that_a_slow_sender_is_not_idle(model: Model) {
+    let mut endings = Vec::new();
+    for timeout in GROWING_TIMEOUTS {
+        match ending_of_a_slow_sender(model, timeout) {
+            Ending::Done => return,
+            ending => endings.push(ending),
+        }
+    }
+
+    expect_that(
+        format!("{model}: every byte that is read restarts the idle timeout, even inside a frame"),
+        &format!("Done, with one of the idle timeouts {GROWING_TIMEOUTS:?}"),
+        false,
+        endings,
+    );
+}
+
+/// The client sends a request byte by byte, and then half-closes.
+fn ending_of_a_slow_sender(model: Model, idle_timeout: Duration) -> Ending {
+    // The payload has 8 bytes, so it takes longer than the timeout even without its header.
+    const BYTES_PER_TIMEOUT: u32 = 6;
+    let settings = Settings { patience: idle_timeout, ..Settings::default() };
+    let bytes = request(5);
+    let (server, mut peer) = TestServer::start_after_sending(model, settings, &bytes[..1]);
+    let address = peer.address();
+
+    // Sending fails if the server has closed the connection, and the ending then gives the reason.
+    for &byte in &bytes[1..] {
+        if let Some(ending) = server.ending_within(address, idle_timeout / BYTES_PER_TIMEOUT) {
+            return ending;
+        }
+        let _ = peer.stream.write_all(&[byte]);
+    }
+    let _ = peer.stream.shutdown(Shutdown::Write);
+    server.ending(address)
 }
 
 /// The client requests a reply of `reply_bytes`, half-closes, and never reads.

@@ -22,7 +22,10 @@ use std::process::Command;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
-use test_server::{Peer, TEST_TIMEOUT, TestServer, expect_full_wait, framed, is_timeout, request, timed_out};
+use test_server::{
+    GROWING_TIMEOUTS, Peer, TEST_TIMEOUT, TestServer, expect_full_wait, framed, is_timeout, request,
+    timed_out,
+};
 
 const LOCALHOST: &str = "127.0.0.1";
 const SHORT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -729,6 +732,10 @@ fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
         [&reply.to_bytes()[..], &[0]].concat()
     });
     check_that_the_reply_is_found_among_other_datagrams();
+    // The client's first request has the sequence number 1.
+    let stale = Counted { sequence: 0, length: 20, total: 20 };
+    check_that_only_the_remaining_time_is_waited("a stale reply", &stale.to_bytes());
+    check_that_only_the_remaining_time_is_waited("a malformed datagram", b"noise");
 
     let socket = UdpSocket::bind(any_port()).unwrap();
     socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
@@ -843,6 +850,48 @@ fn check_that_ignored_datagrams_do_not_change_the_wait(kind: &str, spoil: fn(Cou
     socket.send_to(&reply.to_bytes(), peer).unwrap();
     let counted = client.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     expect_ok(RETRANSMITS, "a reply", counted);
+}
+
+/// One datagram that must be ignored arrives after 3/4 of the timeout, and nothing follows. A client that gives its next
+/// receive the whole timeout waits for 7/4 of the timeout in total, however fast the machine is.
+fn check_that_only_the_remaining_time_is_waited(kind: &str, ignored: &[u8]) {
+    let mut waits = Vec::new();
+    for timeout in GROWING_TIMEOUTS {
+        let waited = wait_with_one_ignored_datagram(timeout, timeout * 3 / 4, ignored);
+        if waited < timeout * 3 / 2 {
+            return;
+        }
+        waits.push(waited);
+    }
+
+    expect_that(
+        format!("after {kind}, the client waits only for the rest of its timeout"),
+        &format!("a wait of less than 1.5 timeouts, with one of the timeouts {GROWING_TIMEOUTS:?}"),
+        false,
+        format_args!("waits of {waits:.1?}"),
+    );
+}
+
+/// Returns how long a client with a single attempt waits, if the server sends only `ignored`, after `delay`.
+fn wait_with_one_ignored_datagram(timeout: Duration, delay: Duration, ignored: &[u8]) -> Duration {
+    let socket = UdpSocket::bind(any_port()).unwrap();
+    socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+    let mut client = CountClient::new(LOCALHOST, socket.local_addr().unwrap().port(), timeout, 1).unwrap();
+    let (results_tx, results) = channel();
+    thread::spawn(move || {
+        let begun = Instant::now();
+        let counted = client.count(20);
+        let _ = results_tx.send((counted, begun.elapsed()));
+    });
+
+    let (_, peer) = receive_datagram("the client sends its request", &socket, &mut vec![0; LONGEST]);
+    thread::sleep(delay);
+    socket.send_to(ignored, peer).unwrap();
+
+    let rule = "the client gives up if it receives only a datagram that it must ignore";
+    let (counted, waited) = expect_ok(rule, "a result", results.recv_timeout(TEST_TIMEOUT));
+    expect_that(rule, "Silent", matches!(counted, Err(CountError::Silent(..))), counted);
+    waited
 }
 
 /// The UDP client falls back to the next address, and gives up after a bounded number of attempts.

@@ -358,6 +358,28 @@ fn part_d_an_answer_leaves_when_its_call_is_durable() {
     expect(rule, vec![Outgoing { to: CLIENT, message: stored }], again);
 
     check_against_the_model(Semantics::AtMostOnce);
+    check_that_a_refused_call_is_durable("an empty call", &[]);
+    check_that_a_refused_call_is_durable("a call of an unknown kind", &[9]);
+    check_that_a_refused_call_is_durable("an append with a trailing byte", &[append("y"), vec![0]].concat());
+}
+
+/// Request 2 is delayed, and the server refuses request 3 and then crashes. The refusal has not changed the registry,
+/// but it has changed the client table.
+fn check_that_a_refused_call_is_durable(description: &str, call: &[u8]) {
+    let mut server = server(Semantics::AtMostOnce);
+    server.receive(CLIENT, request(1, append("x")));
+
+    let refusal = server.receive(CLIENT, request(3, call.to_vec()));
+    let rule = format!("the server syncs its log before it refuses {description}");
+    expect(rule, vec![AFTER_SYNC], durability(&refusal));
+    server.crash_and_restart(DiskOutcome::LoseUnsynced);
+
+    let rule = format!("{description} is logged like any other call, so after a crash");
+    let late = server.receive(CLIENT, request(2, append("z")));
+    expect(format!("{rule} an older request is ignored"), vec![], outgoing(late));
+    let again = server.receive(CLIENT, request(3, call.to_vec()));
+    expect(format!("{rule} its duplicate gets the stored answer"), outgoing(refusal), outgoing(again));
+    expect(format!("{rule} neither request is executed"), ServerState::new("x", 2), state(server.process()));
 }
 
 /// The number of clients in a random run.

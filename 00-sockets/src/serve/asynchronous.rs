@@ -64,6 +64,7 @@ pub(crate) async fn attend(mut stream: TcpStream, peer: SocketAddr, house: House
 ///
 /// All pending replies must be written before the next read. This provides backpressure, and it ensures that
 /// a client that half-closes gets every reply. Every read and write must go through `with_timeout`.
+/// Each read gets the whole `idle_timeout`, because a client that sends a request slowly is not idle.
 ///
 /// | event | result |
 /// |---|---|

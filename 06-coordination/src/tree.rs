@@ -302,7 +302,8 @@ impl Tree {
     /// Replaces a znode's data if its version is `version`, or if `version` is -1. Returns the updated znode.
     ///
     /// The znode's version advances (see [`next_version`]), and its `mzxid` and `mtime` become the
-    /// transaction's zxid and time. No other field changes. This also holds if the data is the same as before.
+    /// transaction's zxid and time. No other field changes. This also holds if the data is the same as before,
+    /// or if an earlier operation of the same multi has created or updated the znode.
     /// Null data (`None`) and empty data are different values, and each is stored as it is.
     ///
     /// # Errors

@@ -52,6 +52,15 @@ fn with_versions(tree: &Tree, version: i32) -> Tree {
     serde_json::from_str(&json).expect("only numbers were changed")
 }
 
+/// Applies `operation` with the zxid of the previous one, as a multi of Part B does.
+fn apply_in_same_transaction(tree: &mut Tree, operation: Operation) -> Result<Response, Error> {
+    let zxid = tree.zxid();
+    let json = serde_json::to_string(tree).expect("a tree is serializable");
+    let json = json.replace(&format!(r#""zxid":{zxid}"#), &format!(r#""zxid":{}"#, zxid - 1));
+    *tree = serde_json::from_str(&json).expect("only a number was changed");
+    apply(tree, operation)
+}
+
 #[test]
 fn part_a_new_tree_has_the_nodes_of_every_zookeeper() {
     let names: Vec<String> = Tree::default().nodes().iter().map(|(path, _)| path).collect();
@@ -208,6 +217,14 @@ fn part_a_number_in_a_name_is_never_given_twice() {
     created(&mut tree, plain("/q/item-0000000008"));
     let rule = "a sequential create fails if the name with its number is taken";
     expect_failure(rule, &mut tree, create("/q/item-", Kind::Persistent, SEQUENTIAL), Error::NodeExists);
+
+    // The operations of a multi share one zxid. Three creates with the same zxid take the numbers 8 to 10.
+    created(&mut tree, plain("/q/first"));
+    for expected in ["/q/next-0000000009", "/q/next-0000000010"] {
+        let result = apply_in_same_transaction(&mut tree, create("/q/next-", Kind::Persistent, SEQUENTIAL));
+        let is_created = matches!(&result, Ok(Response::Created { path, .. }) if path == expected);
+        expect_that("each create of a transaction advances the counter", expected, is_created, result);
+    }
 }
 
 /// Updates one znode repeatedly. The last argument of `set` is the version that the client expects, or -1 for
@@ -279,6 +296,13 @@ fn part_a_data_changes_only_at_the_expected_version() {
         expect("empty data stays empty, and is not null", Some(&b""[..]), node.data.as_deref());
         expect("setData advances the version even if the data is the same", version, node.version);
     }
+
+    // The operations of a multi share one zxid. A second update with that zxid gives version 8.
+    let result = apply_in_same_transaction(&mut tree, set(path, "again", 7));
+    expect_ok("a transaction may update a znode twice", "success", result);
+    let node = znode(&tree, path);
+    expect("each setData of a transaction advances the version", 8, node.version);
+    expect("each setData of a transaction replaces the data", Some(&b"again"[..]), node.data.as_deref());
 
     // A version wraps around after `i32::MAX`, and skips -1, which in a request means any version.
     for (version, next) in [(i32::MAX, i32::MIN), (-2, 0)] {
@@ -369,6 +393,13 @@ fn part_a_only_a_node_without_children_is_deleted() {
         expect_failure(rule, &mut tree, delete("/p/changed", version), Error::BadVersion);
     }
     expect(rule, Ok(Response::Deleted), apply(&mut tree, delete("/p/changed", 2)));
+
+    // The operations of a multi share one zxid. One transaction creates the only child of /p, and deletes it.
+    created(&mut tree, plain("/p/brief"));
+    let deleted = apply_in_same_transaction(&mut tree, delete("/p/brief", 0));
+    let rule = "a transaction may delete a znode that it has created";
+    expect(rule, Ok(Response::Deleted), deleted);
+    expect(format!("{rule} (num_children of the parent)"), 0, stat(&tree, "/p").num_children);
 }
 
 #[test]

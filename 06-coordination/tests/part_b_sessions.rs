@@ -240,6 +240,39 @@ fn part_b_write_is_durable_before_its_answer() {
     expect_same_tree(rule, &before, service.server().tree());
 
     check_every_change_is_durable();
+    check_the_servers_own_changes_are_durable();
+}
+
+/// The server itself deletes a znode of each of these kinds. No client gets a reply, but watchers see the
+/// deletion, so a crash directly after it must not undo it.
+fn check_the_servers_own_changes_are_durable() {
+    // The server checks sessions every 500 ms and cleans up after 60 s, so about 120 timers are enough.
+    const MAX_TIMERS: usize = 200;
+    let connection = 1;
+    let ttl_ms = 1_000;
+    for kind in [Kind::Ephemeral, Kind::Container, Kind::Ttl(ttl_ms)] {
+        let mut service = Service::start();
+        service.session(connection);
+        let _ = service.write(connection, create("/a", kind, false));
+        if matches!(kind, Kind::Container) {
+            // A container is deleted only after it has had a child.
+            let _ = service.write(connection, plain("/a/child"));
+            let _ = service.write(connection, delete("/a/child", -1));
+        }
+
+        for _ in 0..MAX_TIMERS {
+            if service.server().tree().nodes().get("/a").is_none() {
+                break;
+            }
+            let _ = service.solo.fire_next_timer();
+        }
+        let before = service.server().tree().clone();
+        service.solo.crash_and_restart(DiskOutcome::LoseUnsynced);
+
+        let rule = format!("the server's own deletion of a znode of the kind {kind:?} survives a crash");
+        expect(format!("{rule} (the znode before the crash)"), None, before.nodes().get("/a"));
+        expect_same_tree(&rule, &before, service.server().tree());
+    }
 }
 
 /// Crashes the server directly after each kind of change, including those that emit no event.
@@ -375,9 +408,54 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
         expect(rule, snapshots, server.checkpoints);
     }
 
+    // The log is exactly at the limit when the session expires, so the server's own transaction exceeds it.
+    let settings = Settings { snapshot_after: size, ..Settings::default() };
+    let mut server = Incarnation::start(&settings, Contents::default(), 0);
+    server.open(TIMEOUT_MS as i32);
+    server.until(|tree| tree.sessions().is_empty());
+    let rule = "the expiration of a session counts toward the next snapshot (the number of snapshots)";
+    expect(rule, 1, server.checkpoints);
+
     // Restart after every transaction, and then only rarely, so that most counting happens between restarts.
     check_snapshots_with_restarts_every(1);
     check_snapshots_with_restarts_every(25);
+    check_snapshots_of_a_tree_that_shrinks();
+}
+
+/// A large znode causes a large snapshot, and is then overwritten with little data. Once a smaller snapshot
+/// has replaced the large one, snapshots are due more often again.
+fn check_snapshots_of_a_tree_that_shrinks() {
+    const LARGE_BYTES: usize = 2_000;
+    const SMALL_BYTES: usize = 100;
+    // The updates write twice as much as the large snapshot holds, so the second half follows a small one.
+    const UPDATES: usize = 2 * LARGE_BYTES / SMALL_BYTES;
+    let settings = Settings { snapshot_after: 300, ..Settings::default() };
+    let mut server = Incarnation::start(&settings, Contents::default(), 0);
+    server.open(TIMEOUT_MS as i32);
+    // A session's id is the zxid that opened it.
+    let session = server.tree().zxid();
+    let mut log_bytes = at(0, 0, Change::OpenSession { timeout_ms: TIMEOUT_MS, password: [0; 16] }).size();
+    let mut snapshot_bytes = 0;
+    let mut operations = vec![creation("/a", &[7; LARGE_BYTES], Kind::Persistent, false)];
+    operations.extend(vec![set("/a", &"x".repeat(SMALL_BYTES), -1); UPDATES]);
+
+    for operation in operations {
+        let checkpoints = server.checkpoints;
+        server.write(operation.clone());
+
+        log_bytes += at(0, session, Change::One(operation)).size();
+        let is_due = log_bytes > settings.snapshot_after.max(snapshot_bytes);
+        let rule = format!(
+            "`snapshot_bytes` is the size of the last snapshot, even if an earlier one was larger (the number of \
+             snapshots at log_bytes {log_bytes}, snapshot_bytes {snapshot_bytes} and snapshot_after {})",
+            settings.snapshot_after
+        );
+        expect(rule, usize::from(is_due), server.checkpoints - checkpoints);
+        if is_due {
+            log_bytes = 0;
+            snapshot_bytes = server.tree().snapshot().len();
+        }
+    }
 }
 
 /// Opens 50 sessions, and restarts the server after every `period` of them. With a period of 1, some restarts

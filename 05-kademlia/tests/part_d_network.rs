@@ -52,6 +52,21 @@ fn looked_up_buckets(me: Id, sent: Vec<Sent<Message>>) -> Vec<usize> {
     buckets
 }
 
+/// Returns a node that runs a search for a client while its ping to the bootstrap node is still unanswered,
+/// and that ping. The search waits for a reply from `far_contact`.
+fn joining_during_a_search() -> (Solo<Node>, Vec<Sent<Message>>) {
+    let (mut solo, pings) = peer(&[1], settings());
+    introduce(&mut solo, far_contact());
+    let client = NodeId(9);
+    solo.receive(client, Message::Get { rpc: Id::of("get"), key: Id::of("key") });
+    (solo, pings)
+}
+
+/// Returns a contact in bucket 0 that is not the bootstrap node.
+fn far_contact() -> Contact {
+    contact(2, id(&[0xf0]))
+}
+
 /// A node with the id 0 has just received the `Pong` of its bootstrap node, and continues to join.
 #[test]
 fn part_d_joining_node_looks_for_itself() {
@@ -88,6 +103,13 @@ fn part_d_joining_node_looks_for_itself() {
 
     let rule = "the first node of a network looks up its own id once others have joined";
     expect_labeled(rule, label, vec![Id::BITS], looked_up_buckets(me, sent));
+
+    // A client's search is running when the `Pong` of the bootstrap node arrives.
+    let (mut solo, pings) = joining_during_a_search();
+    let sent = solo.receive(pings[0].to, Message::Pong { rpc: rpc_id(&pings[0].message), me: seed().id });
+
+    let rule = "a joining node looks up its own id even while another search is running";
+    expect_labeled(rule, label, vec![Id::BITS], looked_up_buckets(Id::default(), sent));
 }
 
 /// The bootstrap node never replies, while 20 timers of the joining node fire.
@@ -168,6 +190,16 @@ fn part_d_joining_node_looks_into_each_farther_bucket() {
         let rule = "a restarted node joins with the same lookups as a new one";
         expect_labeled(rule, &label, &expected, &looked_up_buckets(me, sent));
     }
+
+    // A client's search runs throughout the join. The closest neighbor is the bootstrap node, in bucket 4.
+    let (mut solo, pings) = joining_during_a_search();
+    let sent = serve(&mut solo, &[seed(), far_contact()], pings);
+    expect_labeled(
+        "a joining node refreshes its buckets even while another search is running",
+        "looked-up buckets (160 is the node's own id)",
+        vec![0, 1, 2, 3, Id::BITS],
+        looked_up_buckets(Id::default(), sent),
+    );
 
     check_that_a_full_bucket_is_refreshed();
 }

@@ -364,6 +364,51 @@ fn part_d_a_client_gives_up_and_says_so_in_one_line() {
     });
     run_test(check_that_one_timeout_covers_a_whole_try());
     run_test(check_that_a_broken_connection_waits_out_its_timeout());
+    // With 2 tries, only the try on the reused socket has to wait. With 3, a retry has to wait too.
+    for tries in [2, 3] {
+        run_test(check_that_tries_wait_after_an_answered_request(tries));
+    }
+}
+
+/// The server answers the first request, so the client may reuse its socket. From then on, the server closes
+/// each connection as soon as a request arrives on it.
+#[allow(clippy::disallowed_types, reason = "a solution may measure its timeout in real time")]
+async fn check_that_tries_wait_after_an_answered_request(tries: u32) {
+    use_stepped_clock();
+    let timeout = 2 * SHORT_TIMEOUT;
+    let (listener, endpoint) = raw::listen().await;
+    let mut tasks = Tasks::new();
+    tasks.spawn(async move {
+        for connection in 1.. {
+            let mut server = Raw::accept(&listener).await;
+            server.0.set_nodelay(true).unwrap();
+            server.handshake("REP").await;
+            if connection == 1 {
+                server.recv().await;
+                // A reply consists of the empty delimiter, the request's number and a text.
+                server.send(&[b"", b"1", b"answer"]).await;
+            }
+            server.recv().await;
+        }
+    });
+    let mut client = Client::new(&endpoint, timeout, tries).unwrap();
+    let answer = waiting("the test", "`ask` to return the first answer", client.ask("a", |_| {})).await;
+    expect("`ask` returns the text of the reply", Ok("answer".to_string()), answer);
+
+    let real_start = std::time::Instant::now();
+    let start = tokio::time::Instant::now();
+    let _ = waiting("the test", "the second `ask` to give up", client.ask("b", |_| {})).await;
+    let took = start.elapsed().max(real_start.elapsed());
+
+    // No try follows the last one, so the check does not count its timeout.
+    let minimum = timeout * (tries - 1);
+    let rule = "each try that fails early waits out its timeout, on a reused socket as on a new one";
+    expect_that(
+        rule,
+        &format!("{minimum:?} or more for {tries} tries of {timeout:?}"),
+        took >= minimum,
+        took,
+    );
 }
 
 /// The server reads the first try and closes the connection. It never accepts the second.

@@ -87,7 +87,8 @@ impl<S: StateMachine> ClientTable<S> {
     /// Records that request `number` of `client` was executed with the result `answer`.
     ///
     /// The request is no longer in progress. A newer request of the same client, which a restarted client may
-    /// already have sent, must remain in progress.
+    /// already have sent, must remain in progress. The result replaces the client's earlier one in any case, even if
+    /// the request was never recorded as in progress.
     pub fn finish(&mut self, client: ClientId, number: u64, answer: Answer<S>) {
         self.bytes.0 -= self.size_of(client);
         // solution: begin — Part A: record a result in the client table

@@ -71,7 +71,7 @@ impl<S: StateMachine> Replica<S> {
     /// If the requests would leave a gap in the log, the backup neither logs nor acknowledges them, and
     /// calls [`fetch_state`](Self::fetch_state). Otherwise it appends those that it lacks, and persists the
     /// log. It then acknowledges them with a `PrepareOk`, even if nothing was new, and executes up to
-    /// `commit`.
+    /// `commit`, which may cover the message's own requests.
     ///
     /// The paper also records the requests in the client table. That is optional here, because a replica
     /// rebuilds its record of requests in progress whenever it enters a view.

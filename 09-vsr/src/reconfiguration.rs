@@ -139,12 +139,12 @@ impl<S: StateMachine> Replica<S> {
         // solution: end
     }
 
-    /// Handles a `NewState` from a later epoch.
+    /// Handles a `NewState` from a later epoch, whatever this replica's status is.
     ///
     /// The message is ignored if `log` ends before `self.commit`, or starts after it and has no checkpoint.
     /// Otherwise the replica adopts the log, executes up to `commit`, and clears `fetching`. It then leaves
     /// if it is not a member, joins the view change to `view` if `changing` is set, and otherwise enters
-    /// `view`. Once its state is stored, it sends `EpochStarted` to `from`.
+    /// `view`. In all three cases, it sends `EpochStarted` to `from` once its state is stored.
     pub(crate) fn join_epoch(
         &mut self,
         from: NodeId,

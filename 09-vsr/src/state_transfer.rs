@@ -36,7 +36,8 @@ impl<S: StateMachine> Replica<S> {
     ///
     /// The provided code answers a replica from an earlier epoch, and a new primary during its view change.
     /// Otherwise, only a replica with normal status in exactly `view` replies. It sends a `NewState` through
-    /// [`send`](Self::send), with its whole log after `op`, its commit-number, and `changing` unset.
+    /// [`send`](Self::send), with its whole log after `op`, its commit-number, and `changing` unset. It does so
+    /// even if no operation follows `op`.
     pub(crate) fn get_state(&mut self, from: NodeId, view: View, op: u64, ctx: &mut Ctx<'_, S>) {
         if view.epoch < self.view.epoch {
             self.bring_into_epoch(from, op, ctx);

@@ -16,7 +16,8 @@ impl<S: StateMachine> Replica<S> {
     /// Moves to `view` with the status `ViewChange`, so that the old primary is ignored from now on.
     ///
     /// The view is persisted before `StartViewChange` is broadcast. `last_normal` does not change, because
-    /// this view may never start.
+    /// this view may never start. The status begins empty, because the messages of a failed view change say nothing
+    /// about this one. `view` may be the replica's current view, if it resumes a view change after a crash.
     pub(crate) fn begin_view_change(&mut self, view: View, ctx: &mut Ctx<'_, S>) {
         // solution: begin — Part B: begin a view change
         self.view = view;

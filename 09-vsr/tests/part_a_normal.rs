@@ -3,12 +3,14 @@
 mod group;
 
 use group::*;
-use simnet::rule::expect;
-use simnet::{DiskOutcome, NodeId, Solo};
+use simnet::random::Purpose;
+use simnet::rule::{expect, expect_that};
+use simnet::{DiskOutcome, NodeId, Random, RandomSource, Solo};
 use vsr::client_table::{ClientTable, Known};
+use vsr::log::Log;
 use vsr::setup::Node;
 use vsr::store::{Command, Store};
-use vsr::{Answer, ClientId, Operation, Settings};
+use vsr::{Answer, ClientId, Configuration, Operation, Settings};
 
 fn prepare(op: u64, requests: &[Request], commit: u64) -> Message {
     Message::Prepare { view: view(0), op, requests: requests.to_vec(), commit }
@@ -79,8 +81,6 @@ fn part_a_request_is_executed_when_a_quorum_has_it() {
         let rule = format!("(3) a group of {replicas} commits once {quorum} of its members have the request");
         let mut primary = replica(R1, replicas);
         let mut sent = primary.receive(CLIENTS, request_message(set(7, 1)));
-        // R5 is not a member.
-        sent.extend(primary.receive(R5, prepare_ok(1)));
         for backup in 1..quorum {
             expect_no(&rule, &sent, &["Reply"]);
             sent = primary.receive(NodeId(backup), prepare_ok(1));
@@ -92,6 +92,58 @@ fn part_a_request_is_executed_when_a_quorum_has_it() {
     backup.receive(R1, prepare_up_to(1, 0));
     backup.receive(R3, prepare_ok(1));
     expect_numbers("only the primary counts acknowledgments", &backup, 1, 0);
+}
+
+/// Returns a log in which each request writes its own key, so that the service shows which ones were executed.
+fn log_of_distinct_keys(last: u64) -> Log<Store> {
+    let mut log = Log::default();
+    for number in 1..=last {
+        let command = Command::Set { key: format!("k{number}"), value: number.to_string() };
+        log.push(Request { client: ClientId(7), number, operation: Operation::Command(command) });
+    }
+    log
+}
+
+/// Sends a backup random Prepares that leave no gap, so that they are new, overlapping or delayed, and compares it with a
+/// model.
+fn check_backup_follows_its_model() {
+    const STEPS: u64 = 12;
+    const MAX_BATCH: u64 = 3;
+    let log = log_of_distinct_keys(STEPS * MAX_BATCH);
+    for seed in 0..30 {
+        let random = &mut Random::new(seed, Purpose::Workload);
+        let mut backup = replica_with(R2, 3, log_on_disk());
+        let mut last: u64 = 0;
+        let mut executed = 0;
+
+        for _ in 0..STEPS {
+            let before = last.saturating_sub(random.below(MAX_BATCH + 1));
+            let op = before + 1 + random.below(MAX_BATCH);
+            let commit = before.saturating_sub(random.below(3));
+            let rule = format!(
+                "a backup logs what it lacks, acknowledges it, and executes what is committed (here: operations {} to {op} and commit-number {commit}, for a log that ends at {last})",
+                before + 1
+            );
+            let sent = backup.receive(R1, prepare(op, log.clone().up_to(op).requests_after(before), commit));
+
+            last = last.max(op);
+            executed = executed.max(commit);
+            expect_numbers(&rule, &backup, last, executed);
+            expect_executed(&rule, &backup, &log, executed);
+            let is_acknowledged = (op..=last).any(|op| messages(&sent).contains(&(R1, prepare_ok(op))));
+            expect_that(
+                &rule,
+                &format!("a PrepareOk to r1 that covers operation {op}"),
+                is_acknowledged,
+                &sent,
+            );
+            expect_no_acknowledgment_after(&rule, &sent, last);
+            expect_durable("the log is persisted before a PrepareOk is sent", &sent);
+        }
+
+        backup.crash_and_restart(DiskOutcome::LoseUnsynced);
+        expect_op_number("a backup persists every request that it acknowledges", &backup, last);
+    }
 }
 
 #[test]
@@ -126,6 +178,8 @@ fn part_a_backup_acknowledges_each_prepare() {
     let [expected, got] =
         [&in_order, &backup].map(|node| node.process().replica().map(|node| node.service()));
     expect("(1) overlapping Prepares produce the same state as a single one", expected, got);
+
+    check_backup_follows_its_model();
 }
 
 #[test]
@@ -137,6 +191,60 @@ fn part_a_backup_executes_what_is_committed() {
     expect_numbers("a backup executes up to the commit-number of a Commit", &backup, 2, 2);
     backup.receive(R1, Message::Commit { view: view(0), commit: 1 });
     expect_numbers("a delayed Commit changes nothing", &backup, 2, 2);
+
+    let mut backup = replica(R2, 3);
+    backup.receive(R1, prepare_up_to(3, 0));
+    backup.receive(R1, Message::Commit { view: view(0), commit: 2 });
+    let rule = "a Commit executes all operations up to its commit-number, and no later one";
+    expect_numbers(rule, &backup, 3, 2);
+    expect_executed(rule, &backup, &log(7, 3), 2);
+}
+
+/// Sends the primary of 2 to 5 replicas random requests and acknowledgments, and compares it with a model. The request of
+/// client `n` becomes operation `n`.
+fn check_primary_follows_its_model() {
+    for seed in 0..40 {
+        let random = &mut Random::new(seed, Purpose::Workload);
+        let (replicas, quorum) = *random.pick(&[(2, 2), (3, 2), (4, 3), (5, 3)]);
+        let mut primary = replica_with(R1, replicas, log_on_disk());
+        let mut requests = 0;
+        let mut commit = 0;
+        // The highest op-number that each replica is known to have. The primary is first.
+        let mut logged = vec![0; replicas as usize];
+
+        for _ in 0..40 {
+            let backup = 1 + random.below(u64::from(replicas) - 1) as usize;
+            let (from, message) = if logged[0] == 0 || random.below(4) == 0 {
+                requests += 1;
+                (CLIENTS, request_message(set(requests, 1)))
+            } else {
+                // Half of the acknowledgments cover the whole log, and the others may be delayed.
+                let op = if random.below(2) == 0 { logged[0] } else { 1 + random.below(logged[0]) };
+                logged[backup] = logged[backup].max(op);
+                (NodeId(backup as u32), prepare_ok(op))
+            };
+            let rule = format!(
+                "(3) the primary commits what {quorum} of {replicas} have, replies, and then prepares its queue (here: {message:?}, with op-numbers {logged:?})"
+            );
+            let sent = primary.receive(from, message);
+
+            let mut required = Vec::new();
+            while logged.iter().filter(|op| **op > commit).count() >= quorum {
+                commit += 1;
+                required.push((CLIENTS, reply(0, commit, 1)));
+            }
+            if commit == logged[0] && requests > commit {
+                let batch: Vec<Request> = (commit + 1..=requests).map(|client| set(client, 1)).collect();
+                required.extend((1..replicas).map(|to| (NodeId(to), prepare(requests, &batch, commit))));
+                logged[0] = requests;
+            }
+            expect_numbers(&rule, &primary, logged[0], commit);
+            expect_sent(&rule, &sent, &required);
+        }
+
+        primary.crash_and_restart(DiskOutcome::LoseUnsynced);
+        expect_op_number("the primary persists every batch that it prepares", &primary, logged[0]);
+    }
 }
 
 #[test]
@@ -160,6 +268,8 @@ fn part_a_acknowledgement_covers_everything_before() {
     primary.receive(R2, prepare_ok(1));
     primary.receive(R3, prepare_ok(4));
     expect_numbers("a delayed PrepareOk does not undo a later one from the same backup", &primary, 4, 4);
+
+    check_primary_follows_its_model();
 }
 
 #[test]
@@ -210,6 +320,16 @@ fn part_a_repeated_request_is_executed_once() {
         &[(NodeId(8), reply(0, 7, 1))],
     );
     expect_numbers("(2) a duplicate request is not logged again", &primary, 1, 1);
+
+    // The queue ends with a reconfiguration, so `takes` admits no new request.
+    primary.receive(CLIENTS, request_message(set(8, 1)));
+    let operation = Operation::Reconfigure(Configuration::new([R1, R2]));
+    primary.receive(CLIENTS, request_message(Request { client: ClientId(9), number: 1, operation }));
+    expect_sent(
+        "a duplicate of an executed request gets the cached reply even while the primary is busy",
+        &primary.receive(CLIENTS, request_message(set(7, 1))),
+        &[(CLIENTS, reply(0, 7, 1))],
+    );
 }
 
 #[test]
@@ -240,6 +360,55 @@ fn part_a_request_before_the_latest_is_ignored() {
     expect("`look_up` classifies requests 1 to 4 while 3 is in progress", expected, look_up(&table));
 }
 
+/// Admits, executes and drops random requests of one client, and compares the client table with a model.
+fn check_client_table_follows_its_model() {
+    let answer = |number: u64| Answer::Response(format!("7.{number}"));
+    for seed in 0..50 {
+        let random = &mut Random::new(seed, Purpose::Workload);
+        let mut table = ClientTable::<Store>::default();
+        let mut steps = Vec::new();
+        let mut executed = 0;
+        let mut latest = 0;
+
+        for _ in 0..8 {
+            match random.below(5) {
+                0 | 1 => {
+                    latest += 1 + random.below(2);
+                    table.begin(&set(7, latest));
+                    steps.push(format!("begin {latest}"));
+                }
+                // A replica that catches up also executes requests that it has never admitted.
+                2 | 3 => {
+                    executed += 1 + random.below(2);
+                    latest = latest.max(executed);
+                    table.finish(ClientId(7), executed, answer(executed));
+                    steps.push(format!("finish {executed}"));
+                }
+                _ => {
+                    latest = executed;
+                    table.restart([]);
+                    steps.push("restart".to_owned());
+                }
+            }
+
+            for number in 1..=latest + 2 {
+                let expected = if number > latest {
+                    Known::New
+                } else if number < latest {
+                    Known::Old
+                } else if number == executed {
+                    Known::Answered(answer(number))
+                } else {
+                    Known::UnderWay
+                };
+                let rule = format!("`look_up` classifies request {number} after: {}", steps.join(", "));
+                expect(rule, expected, table.look_up(ClientId(7), number));
+            }
+            expect("each client numbers its requests separately", Known::New, table.look_up(ClientId(8), 1));
+        }
+    }
+}
+
 #[test]
 fn part_a_restarted_client_may_have_two_requests_under_way() {
     let mut primary = busy_primary(1);
@@ -260,6 +429,8 @@ fn part_a_restarted_client_may_have_two_requests_under_way() {
     primary.receive(R2, prepare_ok(2));
     primary.receive(R3, prepare_ok(2));
     expect_numbers("(2) a duplicate request is not logged again", &primary, 2, 2);
+
+    check_client_table_follows_its_model();
 }
 
 #[test]
@@ -289,7 +460,7 @@ fn part_a_request_that_found_no_room_is_taken_later() {
 
 #[test]
 fn part_a_request_counts_once_it_is_on_disk() {
-    let settings = Settings { log_on_disk: true, ..Settings::default() };
+    let settings = log_on_disk();
     let mut primary = replica_with(R1, 3, settings);
     let mut backup = replica_with(R2, 3, settings);
     let mut sent = primary.receive(CLIENTS, request_message(set(7, 1)));

@@ -4,7 +4,7 @@ mod group;
 
 use group::crash::expect_log_is_stored_before_view;
 use group::*;
-use simnet::{Campaign, this_test};
+use simnet::{Campaign, DiskOutcome, this_test};
 use vsr::log::Log;
 use vsr::rules::situation;
 use vsr::setup::{Storms, test_case};
@@ -35,6 +35,22 @@ fn part_c_gap_is_fetched_and_not_acknowledged() {
     );
     backup.receive(R3, new_state(0, log(7, 3).after(2), 3));
     expect_numbers("a NewState of the same view may start at the end of the log", &backup, 3, 3);
+
+    let mut backup = replica_with(R2, 3, log_on_disk());
+    backup.receive(R1, prepare_up_to(2, 0));
+    let sent = backup.receive(
+        R1,
+        Message::Prepare { view: view(0), op: 5, requests: vec![set(7, 4), set(7, 5)], commit: 3 },
+    );
+    expect_sent("a gap before a batch is fetched from the end of the log", &sent, &[(R1, get_state(0, 2))]);
+    // This reply answers an earlier GetState.
+    let sent = backup.receive(R1, new_state(0, log(7, 5).after(1), 3));
+    let rule = "a NewState of the same view may overlap the log, and may have uncommitted requests";
+    expect_numbers(rule, &backup, 5, 3);
+    expect_executed(rule, &backup, &log(7, 5), 3);
+    expect_durable("a fetched log is persisted before it is acknowledged", &sent);
+    backup.crash_and_restart(DiskOutcome::LoseUnsynced);
+    expect_op_number("with log_on_disk, a fetched log survives a crash", &backup, 5);
 }
 
 #[test]
@@ -43,6 +59,9 @@ fn part_c_log_stays_until_that_of_the_later_view_is_there() {
     backup.receive(CLIENTS, request_message(set(7, 1)));
     let sent = backup.receive(R2, Message::Commit { view: view(1), commit: 0 });
     expect_sent("a GetState for a later view starts at the commit-number", &sent, &[(R2, get_state(1, 0))]);
+    let prepare = Message::Prepare { view: view(1), op: 2, requests: vec![set(8, 2)], commit: 0 };
+    let rule = "(1) a replica does not take part in a later view until it has that view's log";
+    expect_no(rule, &backup.receive(R2, prepare), &["PrepareOk"]);
     // The reply is lost, and the change to view 2 starts. That view may need this replica's entry.
     backup.receive(R4, Message::StartViewChange { view: view(2) });
     let sent = backup.receive(R5, Message::StartViewChange { view: view(2) });
@@ -65,6 +84,41 @@ fn part_c_log_stays_until_that_of_the_later_view_is_there() {
     let rule = "a replica that missed the StartView enters the view with the log of a NewState";
     expect_status(rule, &backup, "backup in view 0.1");
     expect_op_number(rule, &backup, 1);
+
+    // The suffix in this DoViewChange starts after operation 2, and R2 knows only that operation 1 is committed.
+    let mut primary = replica(R2, 3);
+    primary.receive(R1, prepare_up_to(2, 1));
+    let report =
+        Message::DoViewChange { view: view(4), last_normal: view(2), log: log(7, 3).after(2), commit: 3 };
+    expect_sent(
+        "a GetState goes to `from`, which need not be the primary of the view",
+        &primary.receive(R3, report),
+        &[(R3, get_state(4, 1))],
+    );
+}
+
+/// Checks that a NewState of a later view replaces the log of a replica in any role, however long the new log is.
+fn check_later_state_replaces_any_log() {
+    for last in [0, 1, 2] {
+        let mut old_primary = replica(R1, 3);
+        old_primary.receive(CLIENTS, request_message(set(7, 1)));
+        let mut changing = replica(R3, 3);
+        changing.receive(R1, prepare_up_to(1, 0));
+        changing.receive(R2, Message::StartViewChange { view: view(1) });
+
+        for (role, mut replica) in
+            [("the old primary", old_primary), ("a replica that is changing to view 1", changing)]
+        {
+            let rule =
+                format!("(1) {role} replaces its 1 uncommitted request with the {last} requests of view 4");
+            replica.receive(R2, Message::Commit { view: view(4), commit: 0 });
+            replica.receive(R2, new_state(4, log(8, last), 0));
+            expect_status(&rule, &replica, "backup in view 0.4");
+            expect_numbers(&rule, &replica, last, 0);
+            replica.receive(R2, Message::Commit { view: view(4), commit: last });
+            expect_executed(&rule, &replica, &log(8, last), last);
+        }
+    }
 }
 
 #[test]
@@ -77,9 +131,14 @@ fn part_c_log_of_a_later_view_replaces_what_was_not_committed() {
     later.push(set(8, 1));
     backup.receive(R2, new_state(1, later.after(1), 2));
     expect_numbers("(1) the log of a later view replaces all uncommitted entries", &backup, 2, 2);
+    expect_executed("(1) the log of a later view replaces all uncommitted entries", &backup, &later, 2);
     expect_status("a replica enters the view of a NewState", &backup, "backup in view 0.1");
+    let sent = backup.receive(R2, Message::Commit { view: view(1), commit: 3 });
+    expect_sent("a replica that has entered a view can fetch state again", &sent, &[(R2, get_state(1, 2))]);
 
     expect_log_is_stored_before_view(R3, &[(R2, new_state(1, log(7, 2), 0))], 1, &log(7, 2));
+
+    check_later_state_replaces_any_log();
 }
 
 #[test]
@@ -107,6 +166,11 @@ fn part_c_replica_answers_in_its_own_view_only() {
         &backup.receive(R3, get_state(1, 0)),
         &[(R3, new_state(1, log(7, 1), 0))],
     );
+    expect_sent(
+        "a GetState is answered even if no operation follows, because its sender needs the reply to enter the view",
+        &backup.receive(R1, get_state(1, 1)),
+        &[(R1, new_state(1, log(7, 1).after(1), 0))],
+    );
     expect_no(
         "a GetState for an earlier view is ignored",
         &backup.receive(R3, get_state(0, 0)),
@@ -121,6 +185,11 @@ fn part_c_replica_answers_in_its_own_view_only() {
         &[(R3, new_state(0, log(7, 30).after(28), 29))],
     );
     expect_chunks(&backup.receive(R3, get_state(0, 0)), R3, "NewState");
+
+    let mut recovering = replica(R2, 3);
+    recovering.crash_and_restart(DiskOutcome::LoseUnsynced);
+    let sent = recovering.receive(R3, get_state(0, 0));
+    expect_no("(4) a replica that has lost its log ignores a GetState", &sent, &["NewState"]);
 }
 
 #[test]
@@ -140,6 +209,16 @@ fn part_c_late_state_changes_nothing() {
     backup.receive(R1, new_state(0, log(7, 3), 0));
     let rule = "(6) a NewState of an earlier view is ignored";
     expect_status(rule, &backup, "view change in view 0.2");
+    expect_op_number(rule, &backup, 2);
+    backup.receive(R3, new_state(2, log(8, 3).after(1), 0));
+    let rule =
+        "(1) a replica that has only joined a view ignores a NewState that starts after its commit-number";
+    expect_status(rule, &backup, "view change in view 0.2");
+
+    backup.receive(R3, new_state(2, log(7, 2), 0));
+    backup.receive(R1, new_state(0, log(7, 3), 0));
+    let rule = "(6) a backup ignores a NewState of an earlier view, even with a longer log";
+    expect_status(rule, &backup, "backup in view 0.2");
     expect_op_number(rule, &backup, 2);
 }
 

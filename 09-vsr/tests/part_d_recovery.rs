@@ -5,6 +5,7 @@ mod group;
 use group::*;
 use simnet::rule::expect_that;
 use simnet::{Campaign, DiskOutcome, NodeId, Observe, Solo, this_test};
+use vsr::Settings;
 use vsr::log::Log;
 use vsr::node::Sight;
 use vsr::rules::situation;
@@ -62,6 +63,32 @@ fn part_d_recovering_replica_takes_part_in_nothing() {
     expect_recovering("a recovering replica does not start the view change of a later Recovery", &backup);
 }
 
+/// Checks the responses of a backup that has a log, and of a primary whose log is empty or longer than one batch.
+fn check_response_depends_only_on_the_role() {
+    let recovery = Message::Recovery { nonce: 5, view: view(0) };
+    let mut backup = replica(R3, 3);
+    backup.receive(R2, Message::StartView { view: view(1), log: log(7, 2), commit: 1 });
+    for from in [R1, R2] {
+        let rule = "a backup answers any replica's Recovery with its own view, and no log";
+        expect_sent(rule, &backup.receive(from, recovery.clone()), &[(from, response(1, 5, None))]);
+    }
+
+    for last in [0, 3] {
+        let mut primary = replica_with(R1, 3, Settings { batch: set(7, 1).size(), ..Settings::default() });
+        for number in 1..=last {
+            primary.receive(CLIENTS, request_message(set(7, number)));
+            primary.receive(R2, Message::PrepareOk { view: view(0), op: number });
+        }
+        expect_sent(
+            &format!(
+                "the primary answers a Recovery with its whole log (here: {last} requests, in batches of 1)"
+            ),
+            &primary.receive(R3, recovery.clone()),
+            &[(R3, response(0, 5, Some((log(7, last), last))))],
+        );
+    }
+}
+
 #[test]
 fn part_d_primary_alone_sends_its_log() {
     let recovery = Message::Recovery { nonce: 5, view: view(0) };
@@ -105,6 +132,41 @@ fn part_d_primary_alone_sends_its_log() {
         let _ = alone.receive(CLIENTS, request_message(set(7, number)));
     }
     expect_chunks(&alone.receive(R2, recovery), R2, "RecoveryResponse");
+
+    check_response_depends_only_on_the_role();
+}
+
+/// Checks that exactly f + 1 responses complete a recovery, if the primary's comes first and whatever its log is.
+fn check_recovery_ends_with_the_last_needed_response() {
+    for (replicas, needed) in [(2, 1), (3, 2), (4, 2), (5, 3)] {
+        for last in [0, 2] {
+            let me = NodeId(replicas - 1);
+            let mut backup = replica(me, replicas);
+            let nonce = restart(&mut backup);
+            let rule = format!(
+                "recovery in a group of {replicas} needs {needed} responses (here: a log of {last} requests)"
+            );
+
+            backup.receive(R1, response(0, nonce, Some((log(7, last), last))));
+            for from in 1..needed {
+                expect_recovering(&rule, &backup);
+                backup.receive(NodeId(from), response(0, nonce, None));
+            }
+
+            expect_status(&rule, &backup, "backup in view 0.0");
+            expect_numbers(&rule, &backup, last, last);
+        }
+    }
+
+    let mut primary = replica(R1, 3);
+    let nonce = restart(&mut primary);
+    for from in [R2, R3] {
+        primary.receive(from, response(0, nonce, None));
+    }
+    expect_recovering(
+        "(4) a primary that has lost its log waits until another replica has replaced it",
+        &primary,
+    );
 }
 
 #[test]
@@ -119,6 +181,14 @@ fn part_d_comes_back_with_the_log_of_the_latest_primary() {
     backup.receive(R2, response(1, nonce, Some((log(8, 2), 1))));
     expect_status("a recovered replica enters the latest view", &backup, "backup in view 0.1");
     expect_numbers("a recovered replica has the state of the latest view's primary", &backup, 2, 1);
+    expect_executed("a recovered replica executes the committed operations", &backup, &log(8, 2), 1);
+    restart(&mut backup);
+    expect_status(
+        "(6) the view that a replica has recovered into survives a crash",
+        &backup,
+        "recovering in view 0.1",
+    );
+
     // The role of primary rotates, so R1 is the primary of both view 0 and view 5.
     let (mut backup, nonce) = crashed(R5, 5);
     backup.receive(R1, response(0, nonce, Some((log(7, 9), 9))));
@@ -144,6 +214,8 @@ fn part_d_comes_back_with_the_log_of_the_latest_primary() {
     backup.receive(R3, response(0, nonce, None));
     backup.receive(R4, response(1, nonce, None));
     expect_recovering("the last of the 3 responses shows that r1 is no longer the primary", &backup);
+
+    check_recovery_ends_with_the_last_needed_response();
 }
 
 #[test]
@@ -159,6 +231,27 @@ fn part_d_answers_to_an_earlier_recovery_do_not_count() {
     backup.receive(R1, response(0, first, Some((log(7, 1), 1))));
     backup.receive(R2, response(0, first, None));
     expect_numbers("responses with the nonce of an earlier recovery are ignored", &backup, 0, 0);
+    backup.receive(R1, response(0, second, Some((log(7, 2), 1))));
+    expect_recovering("a backup's response to an earlier recovery does not count toward f + 1", &backup);
+
+    let (mut backup, first) = crashed(R3, 3);
+    let second = restart(&mut backup);
+    backup.receive(R2, response(0, second, None));
+    backup.receive(R1, response(0, first, Some((log(7, 1), 1))));
+    expect_recovering(
+        "(4) the primary's response to an earlier recovery may lack acknowledged requests",
+        &backup,
+    );
+
+    let responses = [(R2, response(0, second, None)), (R1, response(0, second, Some((log(7, 2), 1))))];
+    for (from, message) in responses.clone() {
+        backup.receive(from, message);
+    }
+    backup.receive(R1, Message::Prepare { view: view(0), op: 3, requests: vec![set(7, 3)], commit: 2 });
+    for (from, message) in responses {
+        backup.receive(from, message);
+    }
+    expect_numbers("(4) duplicate responses are ignored once the recovery is complete", &backup, 3, 2);
 }
 
 #[test]
@@ -185,6 +278,15 @@ fn part_d_view_that_a_recovering_replica_has_joined_begins() {
         &sent,
         &[(R1, start_view_change.clone()), (R3, start_view_change)],
     );
+
+    for (me, role) in [(R1, "the primary"), (R2, "a backup")] {
+        let mut replica = replica(me, 3);
+        let sent = replica.receive(R3, Message::Recovery { nonce: 5, view: view(4) });
+        let rule =
+            format!("{role} starts the change to exactly the view of a later Recovery, instead of replying");
+        expect_status(&rule, &replica, "view change in view 0.4");
+        expect_no(&rule, &sent, &["RecoveryResponse"]);
+    }
 }
 
 #[test]

@@ -4,13 +4,13 @@ mod group;
 
 use group::*;
 use simnet::rule::expect;
-use simnet::{Campaign, Solo, this_test};
+use simnet::{Campaign, DiskOutcome, Solo, this_test};
 use vsr::client_table::Known;
 use vsr::log::Log;
 use vsr::rules::situation;
 use vsr::setup::{Node, Storms, test_case};
 use vsr::store::Store;
-use vsr::{ClientId, Settings};
+use vsr::{ClientId, Configuration, Settings};
 
 /// Returns the primary of 3 replicas after it has executed requests 1 to `last` of client 7, with a
 /// checkpoint every 10 operations.
@@ -45,6 +45,38 @@ fn expect_log(rule: &str, log: &Log<Store>, start: u64, end: u64, checkpoint: Op
     assert!(got == expected, "rule broken: {rule}\n  expected: {expected}\n  got: {got}");
 }
 
+/// Checks checkpoints that are taken in view 1, and early, because the requests have reached `checkpoint_bytes`.
+fn check_early_checkpoints_in_a_later_view() {
+    let settings = Settings { checkpoint_bytes: 3 * set(7, 1).size(), ..Settings::default() };
+    let mut backup = replica_with(R1, 3, settings);
+    backup.receive(R2, Message::StartView { view: view(1), log: log(7, 9), commit: 9 });
+
+    let sent = backup.receive(R3, Message::GetState { view: view(1), op: 0 });
+    let Message::NewState { log, .. } = expect_message("a GetState is answered", &sent, R3, "NewState")
+    else {
+        unreachable!("the message is a NewState")
+    };
+
+    expect_log(
+        "after checkpoints at ops 3, 6 and 9, the log starts after the previous one",
+        &log,
+        6,
+        9,
+        Some(9),
+    );
+    let checkpoint = log.checkpoint().expect("the log has a checkpoint");
+    expect(
+        "(4) the `epoch` of a checkpoint is view 0, even if it is taken in view 1",
+        view(0),
+        checkpoint.epoch,
+    );
+    expect(
+        "a checkpoint has the whole configuration",
+        &Configuration::new([R1, R2, R3]),
+        &checkpoint.configuration,
+    );
+}
+
 #[test]
 fn part_e_log_keeps_one_interval_before_the_checkpoint() {
     let mut primary = primary_after(25);
@@ -74,6 +106,28 @@ fn part_e_log_keeps_one_interval_before_the_checkpoint() {
     );
     let got = log.checkpoint().map(|checkpoint| checkpoint.clients.look_up(ClientId(7), 22));
     expect("the client table of a checkpoint lacks request 22, which is not executed", Some(Known::New), got);
+
+    check_early_checkpoints_in_a_later_view();
+}
+
+/// Checks a backup of view 1 that already has an older state. No operation follows the checkpoint.
+fn check_checkpoint_replaces_an_older_state() {
+    let settings = Settings { checkpoint: 10, ..log_on_disk() };
+    let mut backup = replica_with(R3, 3, settings);
+    backup.receive(R2, Message::StartView { view: view(1), log: log(7, 12), commit: 12 });
+    let state = state_after(&mut primary_after(30), 12);
+
+    backup.receive(R2, Message::NewState { view: view(1), log: state, commit: 30, changing: false });
+    let rule = "(1) a checkpoint replaces the service and the commit-number, and leaves the view unchanged";
+    expect_numbers(rule, &backup, 30, 30);
+    expect_executed(rule, &backup, &log(7, 30), 30);
+    expect_status(rule, &backup, "backup in view 0.1");
+
+    backup.crash_and_restart(DiskOutcome::LoseUnsynced);
+    let rule = "(1) a replica with its log on disk restarts from its checkpoint";
+    expect_numbers(rule, &backup, 30, 30);
+    expect_executed(rule, &backup, &log(7, 30), 30);
+    expect_status(rule, &backup, "backup in view 0.1");
 }
 
 #[test]
@@ -92,20 +146,40 @@ fn part_e_replica_far_behind_goes_on_from_the_checkpoint() {
         got == expected,
         "rule broken: (1) a restored service has the primary's state\n  expected: {expected:?}\n  got: {got:?}"
     );
+
+    check_checkpoint_replaces_an_older_state();
+}
+
+/// The primary takes the checkpoint at op 10 while a request of client 8 is in its queue.
+fn check_checkpoint_leaves_the_client_table_unchanged() {
+    let mut primary = primary_after(9);
+    primary.receive(CLIENTS, request_message(set(7, 10)));
+    primary.receive(CLIENTS, request_message(set(8, 1)));
+    primary.receive(R2, Message::PrepareOk { view: view(0), op: 10 });
+
+    primary.receive(CLIENTS, request_message(set(8, 1)));
+    primary.receive(R2, Message::PrepareOk { view: view(0), op: 11 });
+    expect_numbers("(2) a request stays in progress while the primary takes a checkpoint", &primary, 11, 11);
+
+    let sent = primary.receive(CLIENTS, request_message(set(7, 10)));
+    expect_sent("(2) a result stays cached after a checkpoint", &sent, &[(CLIENTS, reply(0, 7, 10))]);
 }
 
 #[test]
 fn part_e_request_before_the_checkpoint_is_not_executed_again() {
     let mut primary = primary_after(20);
     let log = state_after(&mut primary, 0);
-    // R2 catches up from the checkpoint without executing these requests, and then becomes the primary.
+    // R2 executes only the first two requests, catches up from the checkpoint, and then becomes the primary.
     let mut next = replica(R2, 3);
+    next.receive(R1, prepare_up_to(2, 1));
     next.receive(R1, Message::Commit { view: view(0), commit: 20 });
     next.receive(R1, Message::NewState { view: view(0), log: log.clone(), commit: 20, changing: false });
     next.receive(R3, Message::StartViewChange { view: view(1) });
     next.receive(R3, Message::DoViewChange { view: view(1), last_normal: view(0), log, commit: 20 });
     let sent = next.receive(CLIENTS, request_message(set(7, 20)));
     expect_sent("(2) the client table is part of the checkpoint", &sent, &[(CLIENTS, reply(1, 7, 20))]);
+
+    check_checkpoint_leaves_the_client_table_unchanged();
 }
 
 #[test]

@@ -9,6 +9,7 @@ use simnet::rule::{expect, expect_that};
 use simnet::solo::Sent;
 use simnet::{Campaign, DiskOutcome, NodeId, Observe, Solo, this_test};
 use std::collections::VecDeque;
+use std::time::Duration;
 use vsr::log::Log;
 use vsr::node::Sight;
 use vsr::rules::situation;
@@ -179,6 +180,41 @@ fn check_state_is_stored_before_it_is_confirmed() {
     }
 }
 
+/// Checks each message that can make R3 execute a reconfiguration in a view above 0. The group stays the same, or loses R3.
+fn check_any_message_can_begin_the_epoch() {
+    for (group, status) in
+        [([R1, R2, R3], "backup in view 1.0"), ([R1, R2, R4], "not in the group in view 1.0")]
+    {
+        let mut log = Log::default();
+        log.push(regroup(1, &group));
+        let start_view = |commit| Message::StartView { view: view(1), log: log.clone(), commit };
+        let report =
+            Message::DoViewChange { view: view(2), last_normal: view(0), log: log.clone(), commit: 1 };
+        for history in [
+            vec![start_view(1)],
+            vec![start_view(0), Message::Commit { view: view(1), commit: 1 }],
+            vec![Message::NewState { view: view(1), log: log.clone(), commit: 1, changing: false }],
+            vec![Message::StartViewChange { view: view(2) }, report],
+        ] {
+            let rule = format!(
+                "(5) a replica that executes a reconfiguration moves to view 1.0 (here: after {history:?})"
+            );
+            let mut replica = replica_with(R3, 3, log_on_disk());
+            let mut sent = Vec::new();
+            for message in history {
+                sent = replica.receive(R2, message);
+            }
+            expect_status(&rule, &replica, status);
+            expect_sent(&rule, &sent, &[R1, R2].map(|to| (to, Message::StartEpoch { view: EPOCH_1 })));
+
+            replica.crash_and_restart(DiskOutcome::LoseUnsynced);
+            let rule = "a replica takes a checkpoint at the start of an epoch, whether it stays or leaves";
+            expect_status(rule, &replica, status);
+            expect_numbers(rule, &replica, 1, 1);
+        }
+    }
+}
+
 #[test]
 fn part_f_reconfiguration_is_the_last_operation_of_its_epoch() {
     let mut primary = replica(R1, 3);
@@ -197,6 +233,49 @@ fn part_f_reconfiguration_is_the_last_operation_of_its_epoch() {
     expect_op_number("(5) a primary that has left prepares no more requests", &primary, 1);
 
     check_reconfiguration_is_executed_once();
+    check_any_message_can_begin_the_epoch();
+}
+
+/// Fires timers until `Timer::Epoch` fires, and returns the messages that its handler sends.
+fn fire_epoch_timer(replica: &mut Solo<Node>) -> Vec<Sent<Message>> {
+    let mut timers = std::iter::from_fn(|| replica.fire_next_timer()).take(10);
+    timers.find(|(timer, _)| *timer == Timer::Epoch).map(|(_, sent)| sent).unwrap_or_default()
+}
+
+/// R1 hands over to groups of several sizes, whose members confirm one at a time.
+fn check_hand_over_waits_for_the_new_quorum() {
+    let resend = Duration::from_millis(17);
+    for (size, quorum) in [(1, 1), (2, 2), (4, 3), (5, 3)] {
+        let group: Vec<NodeId> = (1..=size).map(NodeId).collect();
+        let mut old = replica_with(R1, 1, Settings { resend, ..Settings::default() });
+        old.receive(CLIENTS, request_message(regroup(1, &group)));
+
+        for started in 0..quorum {
+            let rule =
+                format!("StartEpoch is retransmitted while {started} of {size} new members have started");
+            let timer = old.timers().find(|(timer, _)| **timer == Timer::Epoch);
+            expect(format!("{rule}, after `settings.resend`"), Some((&Timer::Epoch, resend)), timer);
+            let missing = group[started..].iter().map(|to| (*to, Message::StartEpoch { view: EPOCH_1 }));
+            expect_sent(&rule, &fire_epoch_timer(&mut old), &Vec::from_iter(missing));
+            old.receive(group[started], Message::EpochStarted { view: EPOCH_1 });
+        }
+        expect_hand_over_ends(&mut old);
+    }
+}
+
+/// R1 executes a second reconfiguration before anyone has confirmed the first.
+fn check_next_epoch_restarts_the_hand_over() {
+    let mut primary = replica(R1, 1);
+    primary.receive(CLIENTS, request_message(regroup(1, &[R1, R2, R3])));
+    primary.receive(CLIENTS, Message::Request { epoch: 1, request: regroup(2, &[R1, R4, R5]) });
+
+    let sent = primary.receive(R2, Message::PrepareOk { view: EPOCH_1, op: 2 });
+    let epoch_2 = EPOCH_1.next_epoch();
+    let notified = [R4, R5].map(|to| (to, Message::StartEpoch { view: epoch_2 }));
+    expect_sent("each epoch is announced to its own group", &sent, &notified);
+
+    primary.receive(R4, Message::EpochStarted { view: epoch_2 });
+    expect_hand_over_ends(&mut primary);
 }
 
 #[test]
@@ -237,12 +316,49 @@ fn part_f_new_group_is_told_until_a_quorum_has_started() {
     let notified = [R4, R5].map(|to| (to, Message::StartEpoch { view: EPOCH_1 }));
     expect_sent("every replica that executes a reconfiguration notifies the new group", &sent, &notified);
     backup.receive(R4, Message::StartViewChange { view: EPOCH_1.next() });
-    let mut timers = std::iter::from_fn(|| backup.fire_next_timer()).take(10);
-    let sent = timers.find(|(timer, _)| *timer == Timer::Epoch).map(|(_, sent)| sent).unwrap_or_default();
+    let sent = fire_epoch_timer(&mut backup);
     expect_sent("StartEpoch has view 0 of the epoch, even after a view change", &sent, &notified);
     // R2 itself is one of the 2 members that have started.
     backup.receive(R4, Message::EpochStarted { view: EPOCH_1 });
     expect_hand_over_ends(&mut backup);
+
+    check_hand_over_waits_for_the_new_quorum();
+    check_next_epoch_restarts_the_hand_over();
+}
+
+/// Checks the `NewState` with which `replica` answers a `GetState` from epoch 0 for the operations after 1.
+#[track_caller]
+fn expect_state(role: &str, replica: &mut Solo<Node>, view: View, last: u64, changing: bool) {
+    let sent = replica.receive(R5, Message::GetState { view: View::default(), op: 1 });
+    let state = Message::NewState { view, log: log_of_epoch_1().up_to(last).after(1), commit: 3, changing };
+    expect_sent(
+        &format!("(4) {role} sends its log after operation 1, up to operation {last}"),
+        &sent,
+        &[(R5, state)],
+    );
+}
+
+/// Checks what a replica in each status sends to an earlier epoch. Operation 3 is committed, and operation 4 is not.
+fn check_state_depends_on_the_status() {
+    let state = |view| Message::NewState { view, log: log_of_epoch_1(), commit: 3, changing: false };
+    let mut backup = replica(R4, 3);
+    backup.receive(R2, state(EPOCH_1.next()));
+    expect_state("a backup", &mut backup, EPOCH_1.next(), 4, false);
+
+    let changing_to = View { epoch: 1, number: 3 };
+    backup.receive(R2, Message::StartViewChange { view: changing_to });
+    expect_state("a replica in a view change", &mut backup, changing_to, 3, true);
+
+    let mut removed = replica(R3, 3);
+    removed.receive(R1, state(EPOCH_1));
+    expect_state("a replica that has left", &mut removed, EPOCH_1, 3, false);
+
+    let mut old = replica_with(R1, 1, short_messages());
+    for number in 1..=30 {
+        old.receive(CLIENTS, request_message(set(8, number)));
+    }
+    old.receive(CLIENTS, request_message(regroup(1, &[R2])));
+    expect_chunks(&old.receive(R2, Message::GetState { view: view(0), op: 0 }), R2, "NewState");
 }
 
 #[test]
@@ -282,6 +398,7 @@ fn part_f_new_replica_gets_its_state_before_it_takes_part() {
     check_unusable_state_is_ignored();
     check_state_is_stored_before_it_is_confirmed();
     check_late_joiner_keeps_committed_write();
+    check_state_depends_on_the_status();
 }
 
 /// Checks that a replica leaves if it learns of its removal from a checkpoint, during a view change.
@@ -297,6 +414,64 @@ fn check_removed_replica_leaves() {
     let mut removed = replica(R3, 3);
     removed.receive(R1, expect_message(rule, &sent, R3, "NewState"));
     expect_status(rule, &removed, "not in the group in view 1.1");
+}
+
+/// Returns a backup of view 0.0 that has executed 2 operations. Its 3 further ones conflict with [`log_of_epoch_1`].
+fn stale_backup(me: NodeId) -> Solo<Node> {
+    let mut backup = replica(me, 3);
+    let requests = vec![set(8, 1), set(8, 2), set(9, 1), set(9, 2), set(9, 3)];
+    backup.receive(R1, Message::Prepare { view: view(0), op: 5, requests, commit: 2 });
+    backup
+}
+
+/// Checks that a member of the old group follows the new epoch from any status.
+fn check_old_member_joins_from_any_status() {
+    let later = View { epoch: 1, number: 2 };
+    for (me, changing, status) in [
+        (R2, false, "backup in view 1.2"),
+        (R2, true, "view change in view 1.2"),
+        (R3, false, "not in the group in view 1.2"),
+    ] {
+        let mut in_view_change = stale_backup(me);
+        in_view_change.receive(R1, Message::StartViewChange { view: view(3) });
+        let mut recovering = stale_backup(me);
+        recovering.crash_and_restart(DiskOutcome::LoseUnsynced);
+
+        for (before, mut old) in [
+            ("a backup", stale_backup(me)),
+            ("a replica in a view change", in_view_change),
+            ("a recovering replica", recovering),
+        ] {
+            let (_, commit) = numbers(&old);
+            let last = if changing { 3 } else { 4 };
+            let log = log_of_epoch_1().up_to(last).after(commit);
+            old.receive(R1, Message::StartEpoch { view: EPOCH_1 });
+            let sent = old.receive(R1, Message::NewState { view: later, log, commit: 3, changing });
+
+            let rule =
+                format!("{before} adopts the log of a later epoch, follows its view, and confirms that");
+            expect_status(&rule, &old, status);
+            expect_numbers(&rule, &old, last, 3);
+            expect_executed(&rule, &old, &log_of_epoch_1(), 3);
+            expect_message(&rule, &sent, R1, "EpochStarted");
+        }
+    }
+}
+
+/// R4 has joined the view change from a checkpoint, so its last normal view is still one of epoch 0.
+fn check_last_normal_views_are_compared_by_epoch_first() {
+    let next = EPOCH_1.next();
+    let mut primary = replica(R2, 3);
+    primary
+        .receive(R1, Message::NewState { view: EPOCH_1, log: log_of_epoch_1(), commit: 3, changing: false });
+    primary.receive(R4, Message::StartViewChange { view: next });
+
+    let log = log_of_epoch_1().up_to(3);
+    primary.receive(R4, Message::DoViewChange { view: next, last_normal: view(5), log, commit: 3 });
+
+    let rule = "(4) a log from view 1.0 wins over one from view 0.5";
+    expect_status(rule, &primary, "primary in view 1.1");
+    expect_op_number(rule, &primary, 4);
 }
 
 #[test]
@@ -325,6 +500,9 @@ fn part_f_new_replica_joins_a_view_change() {
     old.crash_and_restart(DiskOutcome::LoseUnsynced);
     let sent = old.receive(R4, Message::GetState { view: view(0), op: 0 });
     expect_no("a recovering replica has no state to send", &sent, &["NewState"]);
+
+    check_old_member_joins_from_any_status();
+    check_last_normal_views_are_compared_by_epoch_first();
 }
 
 #[test]

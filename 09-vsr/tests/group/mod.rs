@@ -4,7 +4,7 @@
 pub mod crash;
 
 use simnet::solo::Sent;
-use simnet::{Message as _, NodeId, Observe, Solo};
+use simnet::{Message as _, NodeId, Observe, Solo, StateMachine};
 use vsr::log::Log;
 use vsr::node::Sight;
 use vsr::setup::Node;
@@ -137,6 +137,10 @@ pub fn expect_message(rule: &str, sent: &[Sent<Message>], to: NodeId, kind: &str
     }
 }
 
+pub fn log_on_disk() -> Settings {
+    Settings { log_on_disk: true, ..Settings::default() }
+}
+
 /// Returns settings with which a message that contains `log(7, 30)` must be sent in chunks.
 pub fn short_messages() -> Settings {
     Settings { longest_message: 200, ..Settings::default() }
@@ -183,6 +187,22 @@ pub fn expect_numbers(rule: &str, replica: &Solo<Node>, op: u64, commit: u64) {
 pub fn expect_op_number(rule: &str, replica: &Solo<Node>, op: u64) {
     let (got, _) = numbers(replica);
     assert!(got == op, "rule broken: {rule}\n  expected: op-number {op}\n  got: op-number {got}");
+}
+
+/// Checks that the service is in the state that operations 1 to `commit` of `log` produce.
+#[track_caller]
+pub fn expect_executed(rule: &str, replica: &Solo<Node>, log: &Log<Store>, commit: u64) {
+    let mut expected = Store::default();
+    for request in log.clone().up_to(commit).requests_after(0) {
+        if let Operation::Command(command) = &request.operation {
+            expected.apply(command.clone());
+        }
+    }
+    let got = replica.process().replica().expect("the node is a replica").service();
+    assert!(
+        *got == expected,
+        "rule broken: {rule}\n  expected: the service after {commit} operations, {expected:?}\n  got: {got:?}"
+    );
 }
 
 /// Fires timers until the view change timer fires, and returns the messages that its handler sends.

@@ -11,8 +11,8 @@ impl<S: StateMachine> Replica<S> {
     /// Handles a client's request, which arrived from the node `from`.
     ///
     /// - A new request that [`takes`](Self::takes) admits is recorded in the client table and queued in
-    ///   `waiting`, and is prepared as soon as possible. `addresses` must have `from`, so that the reply can
-    ///   be sent.
+    ///   `waiting`, and is prepared as soon as possible. `addresses` must have `from`, in place of any earlier node of that
+    ///   client, so that the reply can be sent.
     /// - A new request that is not admitted leaves no trace, so that its retransmission counts as new.
     /// - A duplicate of the client's latest executed request gets the cached `Reply`, with the current view.
     /// - Any other duplicate is ignored.

@@ -479,6 +479,8 @@ fn part_a_request_counts_once_it_is_on_disk() {
     let mut alone = replica_with(R1, 1, settings);
     let sent = alone.receive(CLIENTS, request_message(set(7, 1)));
     expect_durable("a group of one persists a request before it replies", &sent);
+    alone.crash_and_restart(DiskOutcome::LoseUnsynced);
+    expect_op_number("with log_on_disk, a group of one keeps a request across a crash", &alone, 1);
 }
 
 #[test]
@@ -491,6 +493,16 @@ fn part_a_clients_with_equal_numbers_get_their_own_replies() {
     let rule = "clients that use the same request-number each get their own reply";
     expect_sent(rule, &primary.receive(R2, prepare_ok(1)), &[(seven, reply(0, 7, 1))]);
     expect_sent(rule, &primary.receive(R2, prepare_ok(2)), &[(eight, reply(0, 8, 1))]);
+
+    // Client 7 restarts on another node while its request 2 is in progress.
+    primary.receive(seven, request_message(set(7, 2)));
+    primary.receive(CLIENTS, request_message(set(7, 3)));
+    let mut sent = primary.receive(R2, prepare_ok(3));
+    sent.extend(primary.receive(R2, prepare_ok(4)));
+    let is_redirected =
+        sent.iter().any(|sent| sent.to == CLIENTS) && sent.iter().all(|sent| sent.to != seven);
+    let rule = "`addresses` has the node from which a client's latest request has arrived";
+    expect_that(rule, "a Reply to node 9, and none to node 7", is_redirected, &sent);
 }
 
 #[test]

@@ -17,6 +17,26 @@ fn new_state(number: u32, log: Log<vsr::store::Store>, commit: u64) -> Message {
     Message::NewState { view: view(number), log, commit, changing: false }
 }
 
+/// Checks gaps of 1 and 3 operations, after an empty log and after one with an uncommitted request.
+fn check_any_gap_is_fetched() {
+    for last in [0, 1] {
+        for commit in [last + 1, last + 3] {
+            let requests = vec![set(7, commit + 1)];
+            let prepare = Message::Prepare { view: view(0), op: commit + 1, requests, commit };
+            for message in [Message::Commit { view: view(0), commit }, prepare] {
+                let mut backup = replica(R2, 3);
+                if last > 0 {
+                    backup.receive(R1, prepare_up_to(last, 0));
+                }
+
+                let rule =
+                    format!("a backup whose log ends at op {last} calls `fetch_state` for {message:?}");
+                expect_sent(&rule, &backup.receive(R1, message), &[(R1, get_state(0, last))]);
+            }
+        }
+    }
+}
+
 #[test]
 fn part_c_gap_is_fetched_and_not_acknowledged() {
     let mut backup = replica(R2, 3);
@@ -51,6 +71,8 @@ fn part_c_gap_is_fetched_and_not_acknowledged() {
     expect_durable("a fetched log is persisted before it is acknowledged", &sent);
     backup.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_op_number("with log_on_disk, a fetched log survives a crash", &backup, 5);
+
+    check_any_gap_is_fetched();
 }
 
 #[test]

@@ -10,9 +10,11 @@ use std::collections::BTreeSet;
 /// committed (thesis §4.1).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Config {
-    /// The members that vote in elections and count toward a majority.
+    /// The members whose votes and acknowledgments count toward a majority.
     pub voters: BTreeSet<NodeId>,
-    /// The members that receive the log but do not vote. A new member catches up as a learner.
+    /// The members that receive the log but do not count toward a majority. A new member catches up as a learner.
+    ///
+    /// A learner still answers candidates, because it may have been promoted without knowing it.
     pub learners: BTreeSet<NodeId>,
 }
 

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 impl<S: StateMachine> Member<S> {
     /// Restarts [`Timer::Election`] with a new random duration, at least `pace.election` and less than twice
-    /// that. Randomized timeouts make split votes rare (§5.2).
+    /// that. Randomized timeouts make split votes rare (§5.2). Ten possible durations, as in etcd, are enough for that.
     pub(crate) fn await_leader(&mut self, ctx: &mut Ctx<'_, S>) {
         // solution: begin — Part A: restart the election timer
         let min_timeout = self.pace.election;
@@ -79,6 +79,9 @@ impl<S: StateMachine> Member<S> {
     ///   only in its current term, and only if it has not voted for a different candidate, so a repeated
     ///   request is granted again. Granting saves the vote before the reply is sent, and restarts the
     ///   election timer. Refusing does not restart the timer.
+    ///
+    /// The member's configuration plays no part, because it may be out of date. The member answers in the same way if
+    /// it considers itself or the candidate a learner, or no member at all. The candidate decides which votes count.
     pub(crate) fn asked_to_vote(
         &mut self,
         from: NodeId,
@@ -111,12 +114,12 @@ impl<S: StateMachine> Member<S> {
         // solution: end
     }
 
-    /// Handles a `Vote` from the voter `from`.
+    /// Handles a `Vote` from the member `from`.
     ///
     /// A refusal carries the voter's term, which the member adopts if it is higher. A grant counts only while
     /// the member is a candidate with the same `poll`, and only for the term that it is asking for: the next
     /// term in PreVote, and the current term otherwise. The term of a grant is never adopted. Each voter
-    /// counts once, and a majority takes effect immediately; see [`count_votes`](Self::count_votes).
+    /// counts once, a learner does not count, and a majority takes effect immediately; see [`count_votes`](Self::count_votes).
     pub(crate) fn voted(&mut self, from: NodeId, term: u64, poll: Poll, granted: bool, ctx: &mut Ctx<'_, S>) {
         // solution: begin — Part A: count a vote
         if !granted {

@@ -201,7 +201,7 @@ pub enum Ask<S: StateMachine> {
 /// A single-server membership change (thesis §4.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Change {
-    /// Adds the node as a learner, which receives the log but does not vote.
+    /// Adds the node as a learner, which receives the log but does not count toward a majority.
     Learn(NodeId),
     /// Turns the learner into a voter.
     Promote(NodeId),

@@ -3,13 +3,16 @@
 //! The monitor checks messages when they are sent, because a vote or an acknowledgment binds its sender even
 //! after a crash.
 
+mod persistence;
+
 use crate::client::Task;
 use crate::log::{Entry, Payload, Position};
 use crate::member::Member;
-use crate::message::{Ask, Change, Message, Poll, Reply};
+use crate::message::{Appended, Ask, Change, Message, Poll, Reply};
 use crate::node::{Node, Output};
 use crate::reads::Reading;
 use crate::store::{Command, Expected, Op, Response, Store};
+use persistence::Acknowledgments;
 use simnet::lab::{Call, history_of};
 use simnet::linearizability::{self, Specification};
 use simnet::sim::TimedOutput;
@@ -45,6 +48,8 @@ pub const LED: &str =
 /// The liveness invariant for log repair: lagging and conflicting logs eventually match the leader's.
 pub const EQUAL: &str =
     "(10) Convergence: once every request is answered, the members' logs become identical";
+/// Persistence (paper Figure 2). The monitor checks it without waiting for a crash, and only in the simulation.
+pub const DURABLE: &str = "(11) Persistence: a member syncs its term, its vote and its entries before it sends a message that relies on them";
 
 /// The coverage goals that the monitor recognizes. A campaign fails if its seeds never reach a goal that it
 /// requires.
@@ -170,6 +175,7 @@ pub struct Rules {
     /// When a read was last served from a lease.
     leased: Time,
     log_ends: LogEnds,
+    acknowledgments: Acknowledgments,
 }
 
 /// The last entry that each member's log had while the member was running.
@@ -495,10 +501,15 @@ impl Monitor<Node<Store>> for Rules {
                     if first_candidate != *from {
                         coverage.reach(situation::RIVALS);
                     }
-                    self.check_vote(*from, *term, *from, nodes)
+                    self.check_vote(*from, *term, *from, nodes)?;
+                    persistence::check_vote(at, *from, *term, *from, nodes)
                 }
                 Message::Vote { term, poll: Poll::Real | Poll::Transfer, granted: true } => {
-                    self.check_vote(*from, *term, *to, nodes)
+                    self.check_vote(*from, *term, *to, nodes)?;
+                    persistence::check_vote(at, *from, *term, *to, nodes)
+                }
+                Message::Appended { term, result: Appended::Matches(index), .. } if from != to => {
+                    self.acknowledgments.check(at, *from, *to, *term, *index, nodes)
                 }
                 _ => Ok(()),
             },

@@ -3,11 +3,14 @@
 mod harness;
 
 use harness::*;
+use raft::Pace;
 use raft::config::Config;
-use raft::message::{Appended, Message, Poll};
+use raft::log::Position;
+use raft::message::{Appended, Ask, Message, Poll};
 use simnet::rule::{expect, expect_that};
 use simnet::{NodeId, Solo};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 #[test]
 fn part_a_later_term_outweighs_a_longer_log() {
@@ -25,52 +28,85 @@ fn part_a_majority_is_more_than_half_of_the_voters() {
         let mut config = Config::of((0..voters).map(NodeId));
         config.learners.insert(NodeId(8));
         for votes in 0..=voters {
-            // Node 8 is a learner, so its vote must not count.
-            let nodes: BTreeSet<NodeId> = (0..votes).map(NodeId).chain([NodeId(8)]).collect();
+            // Node 8 is a learner and node 7 is not a member, so their votes must not count.
+            let nodes: BTreeSet<NodeId> = (0..votes).chain([7, 8]).map(NodeId).collect();
             let rule = format!(
-                "a majority is more than half of the voters (here: {votes} of {voters}, plus a learner)"
+                "a majority is more than half of the voters (here: {votes} of {voters}, plus a learner and a non-member)"
             );
             expect_value(rule, "has_majority returns", votes >= enough, config.has_majority(&nodes));
+            let last_voters: BTreeSet<NodeId> = (voters - votes..voters).map(NodeId).collect();
+            let rule = format!("any {enough} of {voters} voters are a majority (here: {last_voters:?})");
+            expect_value(rule, "has_majority returns", votes >= enough, config.has_majority(&last_voters));
         }
     }
 }
 
+/// Checks 20 election timeouts that were chosen with the minimum `election`.
+#[track_caller]
+fn expect_random_timeouts(whose: &str, election: Duration, waits: &BTreeSet<Duration>) {
+    let rule =
+        format!("the election timeouts of {whose} are random, from `pace.election` to twice that (§5.2)");
+    // A choice among 10 durations gives about 9 distinct ones.
+    expect_that(&rule, "at least 4 distinct timeouts among 20", waits.len() >= 4, waits);
+    let fits = waits.iter().all(|wait| (election..2 * election).contains(wait));
+    expect_that(
+        &rule,
+        &format!("all timeouts are at least {election:?} and below {:?}", 2 * election),
+        fits,
+        waits,
+    );
+}
+
 #[test]
 fn part_a_members_wait_for_different_times() {
-    let waits: BTreeSet<_> = (0..20)
-        .map(|seed| {
-            let make = || {
-                raft::Node::Member(Box::new(raft::Member::new(
-                    Config::of([NodeId(0), NodeId(1)]),
-                    9,
-                    raft::Pace::default(),
-                )))
-            };
+    for election in [ELECTION, Duration::from_millis(40), Duration::from_secs(2)] {
+        let pace = Pace { election, heartbeat: election / 5, ..Pace::default() };
+        let mut waits = BTreeSet::new();
+        for seed in 0..20 {
+            let make = move || raft::Node::Member(Box::new(raft::Member::new(config(&[0, 1], &[]), 9, pace)));
             let (member, _) = Solo::<raft::Node<raft::store::Store>>::start_with(seed, NodeId(0), make);
-            member
-                .timers()
-                .map(|(_, wait)| wait)
-                .next()
-                .expect("a member must set its election timer when it starts")
-        })
-        .collect();
-    let rule = "election timeouts are random, between the minimum and twice the minimum (§5.2)";
-    expect_that(rule, "more than 10 distinct timeouts among 20 members", waits.len() > 10, &waits);
-    let fits = waits.iter().all(|wait| (ELECTION..2 * ELECTION).contains(wait));
-    expect_that(rule, "all timeouts are at least 150 ms and below 300 ms", fits, &waits);
+            let (_, wait) =
+                member.timers().next().expect("a member must set its election timer when it starts");
+            waits.insert(wait);
+        }
+        expect_random_timeouts("different members", election, &waits);
+
+        // A learner does not run for election, so provided code only restarts its timer.
+        let mut learner = member_of(config(&[1], &[0]), pace);
+        let mut waits = BTreeSet::new();
+        for _ in 0..20 {
+            time_out(&mut learner);
+            waits.extend(election_timer(&learner));
+        }
+        expect_random_timeouts("one member", election, &waits);
+    }
+}
+
+/// Builds a message from the leader of `term`. Provided code handles an empty snapshot, whereas AppendEntries would need
+/// Part B.
+fn heartbeat(term: u64) -> RaftMessage {
+    Message::InstallSnapshot { term, round: 0, last: at(0, 0), offset: 0, bytes: Vec::new(), done: true }
 }
 
 /// Returns a follower of node 2 in term 1.
 fn follower() -> TestMember {
     let mut member = member(3);
-    // Provided code handles an empty snapshot, whereas a heartbeat would need Part B.
-    let last = at(0, 0);
-    let bytes = Vec::new();
-    member.receive(
-        NodeId(2),
-        Message::InstallSnapshot { term: 1, round: 0, last, offset: 0, bytes, done: true },
-    );
+    member.receive(NodeId(2), heartbeat(1));
     member
+}
+
+/// Checks that the election timer has just been set. An older timer has less time left, once the test has advanced the
+/// clock by [`ELECTION`].
+#[track_caller]
+fn expect_timer_is_restarted(rule: &str, member: &TestMember) {
+    let wait = election_timer(member);
+    let got = format_args!("it fires in {wait:?}");
+    expect_that(
+        rule,
+        &format!("the election timer fires in {ELECTION:?} or more"),
+        wait >= Some(ELECTION),
+        got,
+    );
 }
 
 /// Checks how a voter answers PreVote requests.
@@ -93,6 +129,39 @@ fn check_pre_votes_change_nothing() {
     expect_value("answering PreVote changes no state", "role and election timer", before, state(&member));
     let sent = member.receive(NodeId(2), request_vote(3, at(2, 1)));
     expect("a granted pre-vote does not replace the member's real vote", refused(3), vote_in(&sent));
+}
+
+/// Checks both kinds of election, at a follower of node 5 that has voted for it. The other voters are nodes 3 and 5.
+fn check_election_starts_afresh() {
+    for poll in [Poll::Real, Poll::Transfer] {
+        let mut member = member_of(config(&[0, 3, 5], &[1]), Pace::default());
+        member.advance(ELECTION);
+        member.receive(NodeId(5), request_vote(1, at(0, 0)));
+        member.receive(NodeId(5), heartbeat(1));
+        let trigger = if poll == Poll::Real {
+            time_out(&mut member);
+            vote(2, Poll::Pre)
+        } else {
+            Message::TimeoutNow { term: 1 }
+        };
+        member.advance(ELECTION);
+
+        let sent = member.receive(NodeId(5), trigger);
+
+        let rule = format!("an election with Poll::{poll:?}");
+        let request = Message::RequestVote { term: 2, last: at(0, 0), poll };
+        expect_requests(&format!("{rule} asks every other voter"), &sent, &request, &[3, 5]);
+        expect(format!("{rule} moves to the next term"), "candidate in term 2", &*role(&member));
+        expect_value(format!("{rule} forgets the leader"), "leader", None, status(&member).leader);
+        expect_timer_is_restarted(&format!("{rule} restarts the election timer"), &member);
+        let sent = member.receive(NodeId(5), request_vote(2, at(0, 0)));
+        expect(format!("{rule} replaces the old vote with the member's own"), refused(2), vote_in(&sent));
+
+        member.receive(NodeId(1), vote(2, poll));
+        expect_leader(format!("{rule} does not count the vote of a learner"), false, &member);
+        member.receive(NodeId(3), vote(2, poll));
+        expect_leader(format!("{rule} is won with 2 of 3 votes, including the member's own"), true, &member);
+    }
 }
 
 #[test]
@@ -118,11 +187,12 @@ fn part_a_candidate_asks_whether_it_would_win_before_it_raises_its_term() {
     expect("starting a PreVote round does not change the member's vote", granted(4), vote_in(&sent));
 
     check_pre_votes_change_nothing();
+    check_election_starts_afresh();
 }
 
 #[test]
 fn part_a_majority_of_the_votes_makes_a_leader() {
-    let (_, sent) = elected(5, raft::Pace::default());
+    let (_, sent) = elected(5, Pace::default());
     let receivers: BTreeSet<u32> = sent.iter().map(|sent| sent.to.0).collect();
     expect_value(
         "a new leader immediately contacts all other members",
@@ -157,6 +227,194 @@ fn part_a_each_voter_counts_once() {
     );
     member.receive(NodeId(4), Message::Vote { term: 1, poll: Poll::Real, granted: false });
     expect("a refusal does not count as a vote", "candidate in term 1", &*role(&member));
+
+    // The election of term 1 fails, and other voters support the next one.
+    time_out(&mut member);
+    member.receive(NodeId(1), vote(2, Poll::Pre));
+    expect(
+        "a new PreVote round starts with only the member's own vote",
+        "pre-candidate in term 1",
+        &*role(&member),
+    );
+    member.receive(NodeId(2), vote(2, Poll::Pre));
+    member.receive(NodeId(4), vote(2, Poll::Real));
+    expect("a new election starts with only the member's own vote", "candidate in term 2", &*role(&member));
+    member.receive(NodeId(3), Message::Vote { term: 2, poll: Poll::Real, granted: false });
+    member.receive(NodeId(1), vote(2, Poll::Real));
+    expect("a refusal does not discard the votes so far", "leader in term 2", &*role(&member));
+}
+
+/// The states in which a member of three can receive a `RequestVote` or a `Vote`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum State {
+    Follower,
+    FollowerWithRecentLeader,
+    FollowerThatVotedForNode1,
+    PreCandidate,
+    PreCandidateThatVotedForNode1,
+    Candidate,
+    TransferCandidate,
+    Leader,
+    LeaderWithoutContact,
+}
+
+const STATES: [State; 9] = [
+    State::Follower,
+    State::FollowerWithRecentLeader,
+    State::FollowerThatVotedForNode1,
+    State::PreCandidate,
+    State::PreCandidateThatVotedForNode1,
+    State::Candidate,
+    State::TransferCandidate,
+    State::Leader,
+    State::LeaderWithoutContact,
+];
+const POLLS: [Poll; 3] = [Poll::Pre, Poll::Real, Poll::Transfer];
+
+/// Where the log of a member from [`member_in`] ends.
+const LAST: Position = Position { term: 2, index: 3 };
+
+/// Returns a member in `state`, which has led term 2. Unless it has a recent leader, less than [`ELECTION`] is left of its
+/// election timer.
+fn member_in(state: State) -> TestMember {
+    let mut member = pre_candidate(3);
+    member.receive(NodeId(1), vote(1, Poll::Pre));
+    elect(&mut member, 3, 2);
+    ask(&mut member, 1, Ask::Open);
+    ask(&mut member, 2, Ask::Open);
+    if state == State::Leader {
+        return member;
+    }
+
+    if state != State::LeaderWithoutContact {
+        member.receive(NodeId(2), heartbeat(4));
+    }
+    if state == State::FollowerWithRecentLeader {
+        return member;
+    }
+    if matches!(state, State::FollowerThatVotedForNode1 | State::PreCandidateThatVotedForNode1) {
+        member.advance(ELECTION);
+        member.receive(NodeId(1), request_vote(4, LAST));
+    }
+    if matches!(state, State::PreCandidate | State::PreCandidateThatVotedForNode1 | State::Candidate) {
+        time_out(&mut member);
+    }
+    if state == State::Candidate {
+        member.receive(NodeId(1), vote(5, Poll::Pre));
+    }
+    if state == State::TransferCandidate {
+        member.receive(NodeId(2), Message::TimeoutNow { term: 4 });
+    }
+    member.advance(ELECTION);
+    member
+}
+
+/// Sends one `RequestVote` from node `from` to a member in `state`, and checks the reply and the member's new state.
+fn check_request(state: State, from: u32, term: u64, last: Position, poll: Poll) {
+    let mut member = member_in(state);
+    let before = status(&member);
+    let role_before = role(&member);
+    let timer_before = election_timer(&member);
+    let mut voted_for = match state {
+        State::Follower | State::FollowerWithRecentLeader | State::PreCandidate => None,
+        State::FollowerThatVotedForNode1 | State::PreCandidateThatVotedForNode1 => Some(1),
+        State::Candidate | State::TransferCandidate | State::Leader | State::LeaderWithoutContact => Some(0),
+    };
+    let request = Message::RequestVote { term, last, poll };
+    let here = format!(
+        "(here: {request:?} from node {from}, to a {state:?} in term {} whose log ends at {LAST:?})",
+        before.term
+    );
+
+    let sent = member.receive(NodeId(from), request);
+
+    let is_ignored =
+        poll != Poll::Transfer && matches!(state, State::FollowerWithRecentLeader | State::Leader);
+    let is_real = poll != Poll::Pre && !is_ignored;
+    let is_new_term = is_real && term > before.term;
+    let own_term = if is_new_term { term } else { before.term };
+    if is_new_term {
+        voted_for = None;
+    }
+    let may_grant =
+        if is_real { term == own_term && voted_for.is_none_or(|vote| vote == from) } else { term > own_term };
+    let granted = !is_ignored && may_grant && last >= LAST;
+
+    if is_ignored {
+        expect_no_grant(&format!("a member with a recent leader grants no vote {here}"), &sent);
+    } else {
+        let reply = Message::Vote { term: if granted { term } else { own_term }, poll, granted };
+        expect_requests(
+            &format!("a grant depends on the term, the earlier vote and the log {here}"),
+            &sent,
+            &reply,
+            &[from],
+        );
+    }
+
+    if is_new_term {
+        let rule =
+            format!("a real election of a higher term makes the member a follower without a leader {here}");
+        expect(&rule, format!("follower in term {term}"), role(&member));
+        expect_value(&rule, "leader", None, status(&member).leader);
+    }
+    if granted && is_real {
+        voted_for = Some(from);
+        expect_timer_is_restarted(
+            &format!("granting a real vote restarts the election timer {here}"),
+            &member,
+        );
+    } else if !is_new_term {
+        let rule = format!("a refusal or a pre-vote changes no state {here}");
+        expect(&rule, role_before, role(&member));
+        expect_value(&rule, "leader", before.leader, status(&member).leader);
+        expect_value(&rule, "timer fires in", timer_before, election_timer(&member));
+    }
+
+    // The other node asks next, with a poll that no member ignores.
+    let rival = 3 - from;
+    let sent = member
+        .receive(NodeId(rival), Message::RequestVote { term: own_term, last: LAST, poll: Poll::Transfer });
+    let expected = VoteReply { term: own_term, granted: voted_for.is_none_or(|vote| vote == rival) };
+    let rule =
+        format!("only a real vote that was granted decides whether node {rival} gets the vote next {here}");
+    expect(rule, Some(expected), vote_in(&sent));
+}
+
+/// Checks every kind of request in every state, from a candidate whose log is older, equal or newer.
+fn check_every_request_in_every_state() {
+    for state in STATES {
+        let own_term = status(&member_in(state)).term;
+        for term in [own_term - 1, own_term, own_term + 1, own_term + 3] {
+            for last in [at(0, 0), at(1, 7), at(2, 2), LAST, at(2, 4), at(3, 1)] {
+                // A candidate has no entry of the term that it asks for.
+                if last.term >= term {
+                    continue;
+                }
+                for poll in POLLS {
+                    check_request(state, 1, term, last, poll);
+                    check_request(state, 2, term, last, poll);
+                }
+            }
+        }
+    }
+}
+
+/// Checks members whose configuration is out of date: node 1 may know that it and node 0 are both voters by now.
+fn check_configuration_does_not_affect_the_answer() {
+    for own in [config(&[1, 2], &[0]), config(&[1, 2], &[]), config(&[0, 2], &[1]), config(&[0, 2], &[])] {
+        for poll in POLLS {
+            let mut member = member_of(own.clone(), Pace::default());
+            member.advance(ELECTION);
+
+            let sent = member.receive(NodeId(1), Message::RequestVote { term: 4, last: at(3, 5), poll });
+
+            let rule = format!(
+                "a member answers a candidate whatever its own configuration says (here: node 0 with {own:?})"
+            );
+            expect_requests(&rule, &sent, &vote(4, poll), &[1]);
+        }
+    }
 }
 
 #[test]
@@ -185,6 +443,46 @@ fn part_a_member_votes_once_a_term() {
         refused(1),
         vote_in(&rival),
     );
+
+    check_every_request_in_every_state();
+    check_configuration_does_not_affect_the_answer();
+}
+
+/// Sends every kind of `Vote` to a member of three in every state. A single grant that counts is a majority.
+fn check_every_vote_in_every_state() {
+    for state in STATES {
+        let own_term = status(&member_in(state)).term;
+        let asked_for = match state {
+            State::PreCandidate | State::PreCandidateThatVotedForNode1 => Some((own_term + 1, Poll::Pre)),
+            State::Candidate => Some((own_term, Poll::Real)),
+            State::TransferCandidate => Some((own_term, Poll::Transfer)),
+            _ => None,
+        };
+        for term in own_term - 1..=own_term + 2 {
+            for poll in POLLS {
+                for granted in [false, true] {
+                    let mut member = member_in(state);
+                    let counts = granted && asked_for == Some((term, poll));
+                    let expected = if counts && poll == Poll::Pre {
+                        format!("candidate in term {term}")
+                    } else if counts {
+                        format!("leader in term {term}")
+                    } else if !granted && term > own_term {
+                        format!("follower in term {term}")
+                    } else {
+                        role(&member)
+                    };
+
+                    let message = Message::Vote { term, poll, granted };
+                    let rule = format!(
+                        "only a grant for the round in progress counts, and only a refusal's higher term is adopted (here: {message:?} to a {state:?} in term {own_term})"
+                    );
+                    member.receive(NodeId(2), message);
+                    expect(rule, expected, role(&member));
+                }
+            }
+        }
+    }
 }
 
 #[test]
@@ -212,11 +510,13 @@ fn part_a_votes_of_an_earlier_election_do_not_count() {
     );
     member.receive(NodeId(1), vote(2, Poll::Real));
     expect_leader("a real vote for term 2 completes the majority", true, &member);
+
+    check_every_vote_in_every_state();
 }
 
 #[test]
 fn part_a_higher_term_in_an_answer_ends_the_lead() {
-    let (mut leader, _) = elected(3, raft::Pace::default());
+    let (mut leader, _) = elected(3, Pace::default());
     let result = Appended::Conflicts { prev: 0, hint: at(0, 0) };
     leader.receive(NodeId(2), Message::Appended { term: 7, round: 0, result });
     let rule = "a leader that sees a higher term in a reply steps down (§5.1)";
@@ -258,40 +558,43 @@ fn former_leader() -> TestMember {
 
 #[test]
 fn part_a_vote_needs_a_log_that_is_up_to_date() {
-    for (last, granted) in [(at(0, 0), false), (at(1, 7), false), (at(2, 1), true), (at(3, 1), true)] {
-        let sent = former_leader().receive(NodeId(2), request_vote(4, last));
-        let rule = format!(
-            "election restriction (§5.4.1): the voter's log ends at index 1 in term 2, and the candidate's at index {} in term {}",
-            last.index, last.term
-        );
-        expect(rule, Some(VoteReply { term: 4, granted }), vote_in(&sent));
+    for (last, granted) in [
+        (at(0, 0), false),
+        (at(1, 7), false),
+        (at(2, 2), false),
+        (LAST, true),
+        (at(2, 4), true),
+        (at(3, 2), true),
+    ] {
+        for poll in POLLS {
+            let sent =
+                member_in(State::Follower).receive(NodeId(2), Message::RequestVote { term: 5, last, poll });
+            let rule = format!(
+                "election restriction (§5.4.1): the voter's log ends at index 3 in term 2, and the candidate's at index {} in term {} (here: Poll::{poll:?})",
+                last.index, last.term
+            );
+            expect_value(rule, "granted:", Some(granted), vote_in(&sent).map(|reply| reply.granted));
+        }
     }
 }
 
 #[test]
 fn part_a_refused_candidate_keeps_nobody_from_standing() {
     let mut member = former_leader();
-    let wait = |member: &TestMember| member.timers().map(|(_, wait)| wait).next();
-    let before = wait(&member);
+    member.advance(ELECTION);
+    let before = election_timer(&member);
+
     member.receive(NodeId(2), request_vote(4, at(1, 9)));
-    expect_value(
-        "refusing a vote does not restart the election timer (Figure 2)",
-        "timer fires in",
-        before,
-        wait(&member),
-    );
+    let rule = "refusing a vote does not restart the election timer (Figure 2)";
+    expect_value(rule, "timer fires in", before, election_timer(&member));
+
     member.receive(NodeId(2), request_vote(5, at(2, 2)));
-    expect_that(
-        "granting a vote restarts the election timer (Figure 2)",
-        "a new random timeout",
-        before != wait(&member),
-        wait(&member),
-    );
+    expect_timer_is_restarted("granting a vote restarts the election timer (Figure 2)", &member);
 }
 
 #[test]
 fn part_a_candidate_does_not_depose_a_new_leader() {
-    let (mut leader, _) = elected(3, raft::Pace::default());
+    let (mut leader, _) = elected(3, Pace::default());
     let sent = leader.receive(NodeId(2), request_vote(9, at(8, 8)));
     let rule = "a member with a recent leader grants neither a vote nor a pre-vote (thesis §4.2.3)";
     expect_no_grant(rule, &sent);
@@ -310,4 +613,12 @@ fn part_a_candidate_does_not_depose_a_new_leader() {
         "a vote in a leadership transfer is the member's only vote of that term",
         &leader.receive(NodeId(1), rival),
     );
+
+    // `has_recent_leader` is also true for a member that has just started, although it knows no leader.
+    for poll in [Poll::Pre, Poll::Real] {
+        let mut member = member(3);
+        let rule = "a member that has just started ignores candidates, because `has_recent_leader` is true";
+        expect_no_grant(rule, &member.receive(NodeId(2), request(poll)));
+        expect(rule, "follower in term 0", &*role(&member));
+    }
 }

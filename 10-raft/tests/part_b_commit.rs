@@ -8,14 +8,13 @@ use raft::config::Config;
 use raft::log::Payload;
 use raft::message::{Ask, Message, Reply};
 use raft::sessions::{MOST_SESSIONS, Serial, Sessions};
-use raft::store::{Command, Op, Response, Store};
-use simnet::NodeId;
+use raft::store::{Command, Expected, Item, Op, Response, Store};
+use simnet::random::Purpose;
 use simnet::rule::{expect, expect_that};
+use simnet::{NodeId, Random, RandomSource, StateMachine};
 
 #[test]
 fn part_b_service_is_given() {
-    use raft::store::{Expected, Item};
-    use simnet::StateMachine;
     let mut store = Store::default();
     let cas = |expected, value: &str| {
         Command::new(Op::Cas { key: "k".to_string(), expected, value: value.to_string(), lease: None })
@@ -31,6 +30,23 @@ fn part_b_service_is_given() {
         Response::Differs(Some(item)),
         store.apply(cas(Expected::Absent, "b")),
     );
+}
+
+/// Checks every combination of the values 0 to 2 for 1 to 5 voters, which includes ties. The voters are nodes 1, 3, 5, ….
+fn check_every_combination_of_values() {
+    for voters in 1..=5 {
+        let config = Config::of((0..voters).map(|voter| NodeId(2 * voter + 1)));
+        for combination in 0..3_u32.pow(voters) {
+            let values: Vec<u32> = (0..voters).map(|voter| combination / 3_u32.pow(voter) % 3).collect();
+            let is_on_majority =
+                |value: &u32| values.iter().filter(|other| *other >= value).count() > values.len() / 2;
+
+            let got = config.reached_by_majority(|voter| values[voter.index() / 2]);
+
+            let rule = format!("the result is the highest value that a majority of {values:?} has reached");
+            expect_value(rule, "value", (0..3).rfind(is_on_majority), Some(got));
+        }
+    }
 }
 
 #[test]
@@ -56,6 +72,8 @@ fn part_b_majority_decides_how_far_the_log_is_safe() {
         0,
         config(&[], &[3]).reached_by_majority(|_| 9),
     );
+
+    check_every_combination_of_values();
 }
 
 #[test]
@@ -79,6 +97,17 @@ fn part_b_client_is_answered_when_a_majority_has_its_command() {
         leader.receive(NodeId(node), ack(1, 0, index));
     }
     expect_commit("a delayed acknowledgment does not lower the follower's matchIndex", 2, &leader);
+
+    let mut leader = harness::leader(Pace::default());
+    for tag in 2..=5 {
+        ask(&mut leader, tag, Ask::Open);
+    }
+    leader.receive(NodeId(1), ack(1, 0, 4));
+    expect_commit("the leader commits all that a majority has, even if its own log is longer", 4, &leader);
+
+    let (mut sole_voter, _) = elected(1, Pace::default());
+    let sent = ask(&mut sole_voter, 7, Ask::Open);
+    expect("a sole voter is a majority", vec![reply(7, Reply::Opened { session: 2 })], replies_in(&sent));
 }
 
 /// The paper's Figure 8 (c): the entry of term 2 is on a majority, but a later leader could still overwrite
@@ -97,6 +126,19 @@ fn part_b_entry_of_an_earlier_term_is_not_committed_by_counting() {
     leader.receive(NodeId(1), ack(3, 0, 3));
     leader.receive(NodeId(2), ack(3, 0, 3));
     expect_commit("committing an entry of the current term also commits all earlier entries", 3, &leader);
+
+    // This leader has committed and compacted entries 1 to 3 as a follower, and inherits entries 4 and 5.
+    let mut leader = member_with(3, Pace { keep: 1, ..Pace::default() });
+    leader.receive(NodeId(2), entries(1, at(0, 0), &[1, 1, 1, 1, 1], 3));
+    elect(&mut leader, 3, 2);
+    for index in [1, 4, 5] {
+        leader.receive(NodeId(1), ack(2, 0, index));
+        let rule =
+            format!("a majority for index {index}, from an earlier term, does not change the commit index");
+        expect_commit(rule, 3, &leader);
+    }
+    leader.receive(NodeId(1), ack(2, 0, 6));
+    expect_commit("committing the no-op entry also commits the inherited entries", 6, &leader);
 }
 
 #[test]
@@ -207,6 +249,73 @@ fn check_every_command_renews_its_session() {
     );
 }
 
+/// Applies random new, duplicate and outdated commands of sessions 1 and 2, and compares the replies with a model. Session
+/// 3 is not open.
+fn check_sessions_follow_their_model() {
+    for seed in 0..30 {
+        let random = &mut Random::new(seed, Purpose::Workload);
+        let mut sessions = Sessions::<Store>::default();
+        sessions.apply(1, &Payload::Open);
+        sessions.apply(2, &Payload::Open);
+        let mut store = Store::default();
+        let mut numbers = [0_u64; 3];
+        let mut replies = [None, None];
+
+        for index in 3..30 {
+            let slot = random.below(3) as usize;
+            let latest = numbers[slot];
+            let serial = Serial {
+                session: slot as u64 + 1,
+                number: (latest + random.below(5)).saturating_sub(2).max(1),
+            };
+            // Every third command of a client is a read.
+            let key = "k".to_string();
+            let op = if serial.number.is_multiple_of(3) {
+                Op::Get { key }
+            } else {
+                Op::Put { key, value: format!("{serial:?}"), lease: None }
+            };
+            let command = Command::new(op);
+
+            let expected = if serial.session == 3 {
+                Some(Reply::Expired)
+            } else if serial.number < latest {
+                None
+            } else {
+                if serial.number > latest {
+                    numbers[slot] = serial.number;
+                    replies[slot] = Some(Reply::Done(store.apply(command.clone())));
+                }
+                replies[slot].clone()
+            };
+            let rule = format!(
+                "only a command above its open session's latest number is executed (here: {serial:?}, after number {latest})"
+            );
+            expect(&rule, expected, sessions.apply(index, &Payload::Command { serial, command }));
+            expect(&rule, &store, sessions.service());
+        }
+    }
+}
+
+/// A compare-and-set fails with a value of more than 32 MiB, so that its response is too large to be stored.
+fn check_discarded_response_is_not_recomputed() {
+    let command =
+        |number, op| Payload::Command { serial: Serial { session: 1, number }, command: Command::new(op) };
+    let key = "k".to_string();
+    let write = command(1, Op::Put { key: key.clone(), value: "v".repeat(33 << 20), lease: None });
+    let swap = command(2, Op::Cas { key, expected: Expected::Absent, value: "w".to_string(), lease: None });
+    let mut sessions = Sessions::<Store>::default();
+    for (index, payload) in [(1, &Payload::Open), (2, &write), (3, &swap)] {
+        sessions.apply(index, payload);
+    }
+
+    let reply = sessions.apply(4, &swap);
+
+    let rule = "a duplicate whose response was discarded is not executed again, and its result is `None`";
+    let expected = "the reply Expired, which `apply` makes of `None`";
+    expect_that(rule, expected, reply == Some(Reply::Expired), format_args!("another reply"));
+}
+
 #[test]
 fn part_b_command_that_comes_twice_is_carried_out_once() {
     let mut leader = leader_with_a_write(Pace::default());
@@ -230,4 +339,6 @@ fn part_b_command_that_comes_twice_is_carried_out_once() {
     expect("a command for an unknown session is refused", vec![reply(6, Reply::Expired)], replies_in(&sent));
 
     check_every_command_renews_its_session();
+    check_sessions_follow_their_model();
+    check_discarded_response_is_not_recomputed();
 }

@@ -13,7 +13,7 @@ use raft::setup::{self, Roles, storm_of};
 use raft::store::Store;
 use simnet::lab::{Setup, TestCase};
 use simnet::rule::{expect, expect_that};
-use simnet::{Campaign, Fault, NodeId, Random, RandomSource, random::Purpose, this_test};
+use simnet::{Campaign, DiskOutcome, Fault, NodeId, Random, RandomSource, random::Purpose, this_test};
 use std::time::Duration;
 
 fn log(terms: &[u64]) -> Log<Store> {
@@ -22,6 +22,22 @@ fn log(terms: &[u64]) -> Log<Store> {
         log.push(Entry { term: *term, payload: Payload::Noop });
     }
     log
+}
+
+/// Returns the position of the entry at `index` in a log whose entries have these `terms`.
+fn position(terms: &[u64], index: u64) -> Position {
+    if index == 0 { at(0, 0) } else { at(terms[index as usize - 1], index) }
+}
+
+/// The model of `last_possible_match`, for a log with these `terms` that is compacted up to the index `base`.
+fn last_possible_match(terms: &[u64], base: u64, other: Position) -> Position {
+    if other.index < base {
+        return at(0, other.index);
+    }
+    let mut entries = (base..=terms.len() as u64).map(|index| position(terms, index));
+    entries
+        .rfind(|entry| entry.index <= other.index && entry.term <= other.term)
+        .unwrap_or(position(terms, base))
 }
 
 #[test]
@@ -108,17 +124,123 @@ fn part_b_entries_after_a_gap_are_refused() {
     expect_last("a rejected message does not change the log", at(2, 3), &member);
 }
 
+/// A follower, and a model of its log.
+struct Follower {
+    member: TestMember,
+    /// The term of each entry that the member must have, including the compacted ones.
+    terms: Vec<u64>,
+}
+
+impl Follower {
+    /// Delivers AppendEntries with entries of the terms `new`, and checks the reply, the log and the commit index.
+    fn check_append(&mut self, term: u64, prev: Position, new: &[u64], commit: u64) {
+        let before = status(&self.member);
+        let here = format!(
+            "(here: prev {prev:?}, entries of the terms {new:?} and commit index {commit}, for a log with the terms {:?} and its base at index {})",
+            self.terms, before.snapshot
+        );
+        let sent = self.member.receive(NodeId(1), entries(term, prev, new, commit));
+
+        let is_consistent =
+            prev.index <= self.terms.len() as u64 && position(&self.terms, prev.index) == prev;
+        let mut expected_commit = before.commit;
+        let mut expected = Appended::Conflicts {
+            prev: prev.index,
+            hint: last_possible_match(&self.terms, before.snapshot, prev),
+        };
+        if is_consistent {
+            let start = prev.index as usize;
+            if !self.terms[start..].starts_with(new) {
+                self.terms.truncate(start);
+                self.terms.extend(new);
+            }
+            let matched = prev.index + new.len() as u64;
+            expected = Appended::Matches(matched);
+            expected_commit = before.commit.max(commit.min(matched));
+        }
+
+        // A follower may answer a message that ends in its compacted entries with any committed index.
+        let is_committed = |index| index >= prev.index + new.len() as u64 && index <= before.commit;
+        let is_harmless = prev.index < before.snapshot
+            && matches!(appended(&sent), Some(Appended::Matches(index)) if is_committed(index));
+        if !is_harmless {
+            expect(
+                format!("a follower replies with the result of its consistency check {here}"),
+                Some(expected),
+                appended(&sent),
+            );
+        }
+        self.expect_log(&format!(
+            "a follower keeps its entries up to the first conflict, and appends the rest {here}"
+        ));
+        let rule =
+            format!("a follower commits what the leader has committed and the message has verified {here}");
+        expect_commit(rule, expected_commit, &self.member);
+    }
+
+    #[track_caller]
+    fn expect_log(&self, rule: &str) {
+        expect_last(rule, position(&self.terms, self.terms.len() as u64), &self.member);
+    }
+}
+
+/// Several leaders in turn send random ranges of their logs to a follower, which sometimes crashes. Half of the followers
+/// compact their logs.
+fn check_follower_follows_its_model() {
+    for seed in 0..100 {
+        let random = &mut Random::new(seed, Purpose::Workload);
+        let keep = *random.pick(&[1, Pace::default().keep]);
+        let mut follower =
+            Follower { member: member_with(3, Pace { keep, ..Pace::default() }), terms: Vec::new() };
+        let mut terms = Vec::new();
+        let mut commit = 0;
+
+        for term in [2, 4, 6, 8] {
+            // The new leader has all committed entries, and perhaps some from a leader that the follower has missed.
+            terms.truncate((commit + random.below(3)) as usize);
+            terms.extend(vec![term - 1; random.below(3) as usize]);
+            terms.extend(vec![term; 1 + random.below(3) as usize]);
+            let last = terms.len() as u64;
+            commit = last.min(commit + random.below(3));
+
+            for _ in 0..6 {
+                let prev = random.below(last + 1);
+                let end = last.min(prev + random.below(5));
+                let delayed_commit = commit.saturating_sub(random.below(2));
+                follower.check_append(
+                    term,
+                    position(&terms, prev),
+                    &terms[prev as usize..end as usize],
+                    delayed_commit,
+                );
+                if random.below(4) == 0 {
+                    follower.member.crash_and_restart(DiskOutcome::LoseUnsynced);
+                    follower
+                        .expect_log("a follower saves and syncs its entries, so that they survive a crash");
+                }
+            }
+        }
+    }
+}
+
 #[test]
 fn part_b_entries_of_another_leader_are_replaced() {
     let mut member = member(3);
     member.receive(NodeId(1), entries(1, at(0, 0), &[1, 1, 1], 0));
     let sent = member.receive(NodeId(2), entries(3, at(1, 1), &[3], 0));
+    expect_durable("entries are written and synced before they are acknowledged", &sent);
     expect(
         "a follower accepts an entry that conflicts with its own at index 2",
         Some(Appended::Matches(2)),
         appended(&sent),
     );
     expect_last("a conflict deletes the entry and all that follow it (§5.3)", at(3, 2), &member);
+
+    // As in the paper's Figure 8 (e), the next leader brings back an entry of an earlier term.
+    member.receive(NodeId(1), entries(4, at(1, 1), &[2], 0));
+    expect_last("an entry also conflicts with one of a lower term", at(2, 2), &member);
+
+    check_follower_follows_its_model();
 }
 
 #[test]
@@ -154,6 +276,25 @@ fn part_b_leader_of_the_past_is_told_the_term() {
     expect_last("AppendEntries from an earlier term does not change the log", at(5, 1), &member);
 }
 
+/// Compares `last_possible_match` with its model, for every base and every position in and around a short log.
+fn check_every_possible_match() {
+    for terms in [&[][..], &[2], &[1, 1, 2, 4, 4]] {
+        for base in 0..=terms.len() as u64 {
+            let mut log = log(terms);
+            log.compact(base);
+            for term in 0..=5 {
+                for index in 0..=7 {
+                    let other = at(term, index);
+                    let rule = format!(
+                        "the last possible match has neither a higher index nor a higher term (here: for {other:?}, in a log with the terms {terms:?} and its base at index {base})"
+                    );
+                    expect(rule, last_possible_match(terms, base, other), log.last_possible_match(other));
+                }
+            }
+        }
+    }
+}
+
 #[test]
 fn part_b_logs_that_differ_skip_a_term_at_a_time() {
     // After index 3, each log has 10 entries of a term that the other log lacks.
@@ -181,6 +322,8 @@ fn part_b_logs_that_differ_skip_a_term_at_a_time() {
     ] {
         expect(format!("{rule} (here: {other:?})"), expected, compacted.last_possible_match(other));
     }
+
+    check_every_possible_match();
 }
 
 /// Builds a follower's rejection of a message from the leader of term 1.
@@ -203,14 +346,19 @@ fn check_rejections_while_streaming() {
     expect("no further entries are sent while a probe is unanswered", vec![], batches_to(&sent, 1));
 }
 
-fn check_replies_during_a_snapshot_transfer() {
-    // The leader has compacted its log, so node 2 needs the snapshot that ends at index 2.
+/// Returns a leader with 3 entries that has compacted its log, and is sending node 2 the snapshot that ends at index 2.
+fn leader_with_a_snapshot() -> TestMember {
     let mut leader = leader(Pace { keep: 1, ..Pace::default() });
     for index in [2, 3] {
         ask(&mut leader, index, Ask::Open);
         leader.receive(NodeId(1), ack(1, 0, index));
     }
     leader.fire_next_timer();
+    leader
+}
+
+fn check_replies_during_a_snapshot_transfer() {
+    let mut leader = leader_with_a_snapshot();
     for stale in [rejection(0, at(0, 0)), rejection(3, at(1, 2)), ack(1, 0, 1)] {
         let rule = format!("{stale:?} neither ends nor restarts the transfer of a snapshot up to index 2");
         let sent = leader.receive(NodeId(2), stale);
@@ -219,6 +367,30 @@ fn check_replies_during_a_snapshot_transfer() {
     let sent = leader.receive(NodeId(2), ack(1, 0, 2));
     let rule = "the leader continues with entries once the follower has the snapshot";
     expect(rule, vec![batch(at(1, 2), 1)], batches_to(&sent, 2));
+
+    let mut leader = leader_with_a_snapshot();
+    leader.receive(NodeId(2), ack(1, 0, 3));
+    let sent = ask(&mut leader, 4, Ask::Open);
+    let rule = "an acknowledgment beyond the snapshot also ends its transfer";
+    expect(rule, vec![batch(at(1, 3), 1)], batches_to(&sent, 2));
+}
+
+/// The leader streams entries 2 to 5 to node 1, which has acknowledged index 1.
+fn check_probe_starts_after_the_hint() {
+    let mut leader = leader(Pace::default());
+    for tag in 2..=5 {
+        ask(&mut leader, tag, Ask::Open);
+    }
+
+    let sent = leader.receive(NodeId(1), rejection(4, at(1, 3)));
+    expect(
+        "a rejection while streaming starts a probe after the hint",
+        vec![batch(at(1, 3), 2)],
+        batches_to(&sent, 1),
+    );
+
+    let sent = leader.receive(NodeId(1), rejection(2, at(1, 1)));
+    expect("while probing, a delayed rejection of a lower index is stale too", vec![], batches_to(&sent, 1));
 }
 
 #[test]
@@ -261,6 +433,34 @@ fn part_b_leader_goes_back_to_where_the_logs_fit() {
 
     check_rejections_while_streaming();
     check_replies_during_a_snapshot_transfer();
+    check_probe_starts_after_the_hint();
+}
+
+/// The leader has 12 entries and sends one per message. Node 1 has acknowledged index 1, so 2 to 5 are in flight.
+fn check_acknowledgments_move_the_window() {
+    let mut leader = leader(Pace { batch: 1, ..Pace::default() });
+    for tag in 2..=12 {
+        ask(&mut leader, tag, Ask::Open);
+    }
+    let after = |indexes: &[u64]| Vec::from_iter(indexes.iter().map(|index| batch(at(1, *index), 1)));
+
+    let sent = leader.receive(NodeId(1), ack(1, 0, 3));
+    expect("an acknowledgment of 2 messages makes room for 2 new ones", after(&[5, 6]), batches_to(&sent, 1));
+    let sent = leader.receive(NodeId(1), ack(1, 0, 2));
+    expect(
+        "a delayed acknowledgment neither frees the window nor repeats entries",
+        vec![],
+        batches_to(&sent, 1),
+    );
+
+    for index in [3, 2] {
+        leader.receive(NodeId(1), rejection(5, at(1, 3)));
+        let sent = leader.receive(NodeId(1), ack(1, 0, index));
+        let rule = format!(
+            "any acknowledgment turns a probe into an empty stream after matchIndex 3 (here: Matches({index}))"
+        );
+        expect(rule, after(&[3, 4, 5, 6]), batches_to(&sent, 1));
+    }
 }
 
 #[test]
@@ -300,6 +500,8 @@ fn part_b_entries_follow_each_other_without_waiting() {
     ask(&mut leader, 10, Ask::Open);
     let sent = leader.receive(NodeId(1), ack(1, 0, 10));
     expect("nextIndex stays above matchIndex", vec![batch(at(1, 10), 1)], batches_to(&sent, 1));
+
+    check_acknowledgments_move_the_window();
 }
 
 /// The leader is isolated just as a lagging member returns. That member's clock runs twice as fast, so it

@@ -4,21 +4,46 @@ mod harness;
 
 use harness::*;
 use raft::Pace;
-use raft::log::{Payload, Position};
+use raft::log::{Entry, Payload, Position};
 use raft::message::{Appended, Message, Poll};
 use raft::reads::Reading;
 use raft::rules::situation;
+use raft::sessions::Serial;
 use raft::setup::{self, Roles, storm_of};
+use raft::store::{Command, Op};
 use simnet::lab::Setup;
 use simnet::random::Purpose;
 use simnet::rule::{expect, expect_that};
-use simnet::solo::Sent;
 use simnet::{Campaign, DiskOutcome, NodeId, Random, this_test};
 
-/// Checks that all writes were synced before the messages were sent.
-#[track_caller]
-fn expect_durable(rule: &str, sent: &[Sent<RaftMessage>]) {
-    expect_that(rule, "every message has `durable: true`", sent.iter().all(|sent| sent.durable), sent);
+/// Checks that a member in each role keeps what it has learned from a message of term 7.
+fn check_every_change_survives_a_crash() {
+    let request = |last, poll| Message::RequestVote { term: 7, last, poll };
+    for (message, is_granted) in [
+        (request(at(6, 9), Poll::Real), true),
+        (request(at(6, 9), Poll::Transfer), true),
+        (request(at(0, 0), Poll::Real), false),
+        (Message::Vote { term: 7, poll: Poll::Pre, granted: false }, false),
+    ] {
+        let mut follower = member(3);
+        follower.receive(NodeId(2), entries(1, at(0, 0), &[1], 0));
+        let mut candidate = member(3);
+        candidate.receive(NodeId(2), entries(1, at(0, 0), &[1], 0));
+        candidate.receive(NodeId(2), Message::TimeoutNow { term: 1 });
+
+        for mut member in [follower, candidate, leader(Pace::default())] {
+            let rule = format!("a {} syncs its term and its vote after {message:?}", role(&member));
+            member.advance(ELECTION);
+            expect_durable(&rule, &member.receive(NodeId(1), message.clone()));
+
+            member.crash_and_restart(DiskOutcome::LoseUnsynced);
+            expect_value(&rule, "term after a crash:", 7, status(&member).term);
+            time_out(&mut member);
+            let sent = member.receive(NodeId(2), request(at(6, 9), Poll::Real));
+            let expected = if is_granted { refused(7) } else { granted(7) };
+            expect_value(&rule, "reply to another candidate after a crash:", expected, vote_in(&sent));
+        }
+    }
 }
 
 #[test]
@@ -42,6 +67,10 @@ fn part_c_vote_is_durable_before_it_leaves() {
     time_out(&mut member);
     let sent = member.receive(NodeId(2), request_vote(5, at(0, 0)));
     expect("the vote of an earlier term is not stored with the new term", granted(5), vote_in(&sent));
+    member.crash_and_restart(DiskOutcome::LoseUnsynced);
+    time_out(&mut member);
+    let sent = member.receive(NodeId(1), request_vote(5, at(0, 0)));
+    expect("a vote survives a crash even if the member was already in its term", refused(5), vote_in(&sent));
 
     let mut candidate = pre_candidate(3);
     let sent = candidate.receive(NodeId(1), vote(1, Poll::Pre));
@@ -50,6 +79,16 @@ fn part_c_vote_is_durable_before_it_leaves() {
     time_out(&mut candidate);
     let sent = candidate.receive(NodeId(2), request_vote(1, at(0, 0)));
     expect("a candidate remembers its vote for itself after a crash", refused(1), vote_in(&sent));
+
+    let sent = candidate.receive(NodeId(1), Message::TimeoutNow { term: 1 });
+    expect_durable("a candidate in a leadership transfer syncs its term and its own vote too", &sent);
+    candidate.crash_and_restart(DiskOutcome::LoseUnsynced);
+    time_out(&mut candidate);
+    let sent = candidate.receive(NodeId(2), request_vote(2, at(0, 0)));
+    let rule = "a candidate in a leadership transfer remembers its vote for itself after a crash";
+    expect(rule, refused(2), vote_in(&sent));
+
+    check_every_change_survives_a_crash();
 }
 
 #[test]
@@ -60,6 +99,9 @@ fn part_c_entries_are_durable_before_they_are_acknowledged() {
     member.receive(NodeId(2), entries(3, at(1, 1), &[3, 3], 0));
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_last("the log survives a crash, including entries that replaced others", at(3, 3), &member);
+    member.receive(NodeId(1), entries(4, at(1, 1), &[4], 0));
+    member.crash_and_restart(DiskOutcome::LoseUnsynced);
+    expect_last("a new entry survives a crash even if it has made the log shorter", at(4, 2), &member);
 }
 
 #[test]
@@ -115,14 +157,10 @@ fn part_c_member_that_lags_gets_a_snapshot_in_parts() {
         chunks > 1,
         format_args!("chunks: {chunks}"),
     );
-    let service = |member: &TestMember| match member.process() {
-        raft::Node::Member(member) => member.service().clone(),
-        raft::Node::Client(_) => panic!("the node under test is a member"),
-    };
     expect(
         "after the snapshot and the entries that follow it, the follower's store equals the leader's",
-        service(&leader),
-        service(&member),
+        store(&leader),
+        store(&member),
     );
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     let rule = "the snapshot at index 2 and the entry after it survive a crash";
@@ -151,6 +189,83 @@ fn part_c_old_snapshot_changes_nothing() {
     expect_log("a snapshot that ends before the commit index changes nothing", 5, at(1, 5), &member);
 }
 
+/// Builds the AppendEntries of term 3 for a whole log with these `terms`. In term 2, index 2 opens a session, and index 3
+/// writes a key.
+fn log_with_a_write(terms: &[u64], commit: u64) -> RaftMessage {
+    let mut entries = Vec::new();
+    for (index, &term) in (1..).zip(terms) {
+        let payload = match (term, index) {
+            (2, 2) => Payload::Open,
+            (2, 3) => {
+                let op = Op::Put { key: "color".to_string(), value: "red".to_string(), lease: None };
+                Payload::Command { serial: Serial { session: 2, number: 1 }, command: Command::new(op) }
+            }
+            _ => Payload::Noop,
+        };
+        entries.push(Entry { term, payload });
+    }
+    Message::AppendEntries { term: 3, round: 0, prev: at(0, 0), entries, commit }
+}
+
+/// Elects `member` in `term`, and returns the snapshot that it sends to a follower with an empty log.
+fn snapshot_of(member: &mut TestMember, term: u64) -> RaftMessage {
+    let prev = status(member).last.index;
+    elect(member, 3, term);
+    let result = Appended::Conflicts { prev, hint: at(0, 0) };
+    let sent = member.receive(NodeId(2), Message::Appended { term, round: 0, result });
+    let snapshot = sent.into_iter().find(|sent| matches!(sent.message, Message::InstallSnapshot { .. }));
+    snapshot.expect("a leader sends its snapshot to a follower with an empty log").message
+}
+
+/// Installs a snapshot that ends at index 3 in term 2 at followers whose logs are shorter, matching or conflicting.
+fn check_snapshot_on_every_kind_of_log() {
+    let pace = Pace { keep: 1, ..Pace::default() };
+    let mut leader = member_with(3, pace);
+    leader.receive(NodeId(1), log_with_a_write(&[2, 2, 2], 3));
+    let snapshot = snapshot_of(&mut leader, 4);
+
+    // A follower that has committed 2 entries has an older snapshot of its own.
+    for (terms, commit, last) in [
+        (&[2][..], 0, at(2, 3)),
+        (&[2, 2], 2, at(2, 3)),
+        (&[2, 2, 2], 0, at(2, 3)),
+        (&[2, 2, 2, 2], 2, at(2, 4)),
+        (&[2, 2, 2, 3, 3], 1, at(3, 5)),
+        (&[1, 1, 1], 0, at(2, 3)),
+        (&[2, 2, 3, 3], 2, at(2, 3)),
+    ] {
+        let here = format!("(here: a snapshot up to index 3 in term 2, for a log with the terms {terms:?})");
+        let mut member = member_with(3, pace);
+        member.receive(NodeId(1), log_with_a_write(terms, commit));
+
+        let sent = member.receive(NodeId(0), snapshot.clone());
+
+        expect_durable("a snapshot is synced before it is acknowledged", &sent);
+        expect_log(&format!("only the entries after a matching entry are kept {here}"), 3, last, &member);
+        expect_value(
+            format!("the log starts after the snapshot {here}"),
+            "base at index",
+            3,
+            status(&member).snapshot,
+        );
+        expect(format!("the snapshot replaces the state machine {here}"), store(&leader), store(&member));
+
+        let sent_on = snapshot_of(&mut member, 5);
+        let holds = matches!(sent_on, Message::InstallSnapshot { last, .. } if last == at(2, 3));
+        expect_that(
+            format!("the snapshot replaces `image` {here}"),
+            "a later leader sends it on",
+            holds,
+            sent_on,
+        );
+
+        member.crash_and_restart(DiskOutcome::LoseUnsynced);
+        let rule = format!("the snapshot and the log, with the member's no-op entry, survive a crash {here}");
+        expect_log(&rule, 3, at(5, last.index + 1), &member);
+        expect(&rule, store(&leader), store(&member));
+    }
+}
+
 #[test]
 fn part_c_snapshot_keeps_the_entries_that_follow_it() {
     let mut leader = leader_with_a_write(Pace { keep: 1, part: 1_000, ..Pace::default() });
@@ -166,6 +281,8 @@ fn part_c_snapshot_keeps_the_entries_that_follow_it() {
     );
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_log("the snapshot and the entries that follow it survive a crash", 2, at(1, 5), &member);
+
+    check_snapshot_on_every_kind_of_log();
 }
 
 /// Checks which configuration a follower uses after it has installed a snapshot with a membership change.
@@ -175,11 +292,7 @@ fn check_snapshot_brings_its_configuration() {
     let log = vec![Payload::Noop, Payload::Config(committed.clone()), Payload::Noop];
     let mut leader = member_with(3, Pace { keep: 1, ..Pace::default() });
     leader.receive(NodeId(1), entries_with(2, at(0, 0), log.clone(), 3));
-    elect(&mut leader, 3, 3);
-    let result = Appended::Conflicts { prev: 3, hint: at(0, 0) };
-    let sent = leader.receive(NodeId(2), Message::Appended { term: 3, round: 0, result });
-    let snapshot = sent.iter().find(|sent| matches!(sent.message, Message::InstallSnapshot { .. }));
-    let snapshot = &snapshot.expect("a leader sends its snapshot to a follower with an empty log").message;
+    let snapshot = snapshot_of(&mut leader, 3);
 
     let longer = [log, vec![Payload::Config(other.clone())]].concat();
     for (term, log, expected, rule) in [

@@ -4,6 +4,7 @@ mod harness;
 
 use harness::*;
 use raft::Pace;
+use raft::config::Config;
 use raft::log::Payload;
 use raft::message::{Appended, Ask, Change, Message, Poll, Refusal, Reply};
 use raft::reads::Reading;
@@ -40,7 +41,7 @@ fn check_reads_share_the_next_round() {
     let mut leader = leader_with_a_write(reading(Reading::Index));
     let first = round(&ask(&mut leader, 1, get("color")));
     ask(&mut leader, 2, get("color"));
-    ask(&mut leader, 3, get("color"));
+    ask(&mut leader, 3, get("shape"));
     let sent = leader.receive(NodeId(1), ack(1, first, 3));
     expect_value(
         "a round confirms only the reads that arrived before it",
@@ -67,6 +68,14 @@ fn check_reads_share_the_next_round() {
         vec![2, 3],
         answered(&sent),
     );
+    let absent = reply(3, Reply::Done(Response::Item(None)));
+    let holds = replies_in(&sent).contains(&absent);
+    expect_that(
+        "each read gets the result of its own command",
+        &format!("{absent:?}"),
+        holds,
+        replies_in(&sent),
+    );
 }
 
 /// Checks that neither a learner nor a leader that is being removed helps to confirm a read or a lease.
@@ -85,6 +94,28 @@ fn check_only_voters_confirm_reads() {
             let sent = leader.receive(NodeId(enough), ack(1, started, 1));
             expect_that(&rule, "a reply to read 1", answered(&sent).contains(&1), answered(&sent));
         }
+    }
+}
+
+/// Checks the size of the majority for 1 to 5 voters, while the leader has an uncommitted entry.
+fn check_reads_need_a_majority_of_any_size() {
+    for (voters, enough) in [(1, 1), (2, 2), (4, 3), (5, 3)] {
+        let (mut leader, _) = elected(voters, reading(Reading::Index));
+        for node in 1..voters {
+            leader.receive(NodeId(node), ack(1, 0, 1));
+        }
+        ask(&mut leader, 9, Ask::Open);
+        let rule = format!(
+            "a read is answered once {enough} of {voters} voters, including the leader, have confirmed it"
+        );
+
+        let mut sent = ask(&mut leader, 1, get("color"));
+        let request = sent.clone();
+        for node in 1..enough {
+            expect_value(&rule, "answered", vec![], answered(&sent));
+            sent = leader.receive(NodeId(voters - node), ack(1, round(&request), 1));
+        }
+        expect_value(&rule, "answered", vec![1], answered(&sent));
     }
 }
 
@@ -110,6 +141,17 @@ fn part_d_read_waits_for_a_majority_that_still_follows() {
 
     check_reads_share_the_next_round();
     check_only_voters_confirm_reads();
+    check_reads_need_a_majority_of_any_size();
+}
+
+/// Returns the new leader of term 2, which has committed its 4 inherited entries, but not its no-op entry at index 5. The
+/// first entry is the configuration `config`.
+fn successor_with(config: Config, pace: Pace) -> TestMember {
+    let mut leader = member_with(3, pace);
+    let log = vec![Payload::Config(config), Payload::Noop, Payload::Noop, Payload::Noop];
+    leader.receive(NodeId(1), entries_with(1, at(0, 0), log, 4));
+    elect(&mut leader, 3, 2);
+    leader
 }
 
 #[test]
@@ -126,11 +168,55 @@ fn part_d_new_leader_reads_nothing_before_its_first_entry_is_committed() {
         let rule = "a waiting read is answered once the no-op entry is committed";
         expect_that(rule, "a reply to read 1", answered(&sent).contains(&1), answered(&sent));
     }
+
+    for mode in [Reading::Index, Reading::Lease] {
+        let mut leader = successor_with(config(&[0, 1, 2], &[]), reading(mode));
+        let started = round(&ask(&mut leader, 1, get("color")));
+        let mut sent = leader.receive(NodeId(1), ack(2, started, 4));
+        sent.extend(ask(&mut leader, 2, get("color")));
+        let rule = "a new leader waits for its no-op entry even if all of its earlier entries are committed";
+        expect(rule, vec![], replies_in(&sent));
+    }
+}
+
+/// Checks the longest lease for several election timeouts, when the reply to a round arrives after the next round has started.
+fn check_lease_counts_from_the_start_of_its_round() {
+    for election in [Duration::from_millis(40), ELECTION, Duration::from_secs(2)] {
+        let mut leader = leader(Pace { election, heartbeat: election / 2, ..reading(Reading::Lease) });
+        let (_, beat) = leader.fire_next_timer().expect("a leader has a heartbeat timer");
+        leader.fire_next_timer();
+        leader.receive(NodeId(1), ack(1, round(&beat), 1));
+
+        leader.advance(election * 4 / 10 + Duration::from_micros(1));
+
+        let rule = format!(
+            "a lease ends at most 9/10 of `pace.election` after its round was sent (here: {election:?})"
+        );
+        expect_value(rule, "answered", vec![], answered(&ask(&mut leader, 1, get("color"))));
+    }
+}
+
+/// Checks a leader that has committed a write, and has a further entry in flight.
+fn check_lease_needs_a_confirmed_round() {
+    let mut leader = leader_with_a_write(reading(Reading::Lease));
+    ask(&mut leader, 9, Ask::Open);
+
+    let sent = ask(&mut leader, 1, get("color"));
+    expect_value("a leader has no lease until a round is confirmed", "answered", vec![], answered(&sent));
+
+    leader.receive(NodeId(1), ack(1, round(&sent), 3));
+    let sent = ask(&mut leader, 2, get("color"));
+    expect_value(
+        "a lease does not depend on the entries after the no-op entry",
+        "answered",
+        vec![2],
+        answered(&sent),
+    );
 }
 
 #[test]
 fn part_d_lease_answers_at_once_until_it_ends() {
-    // The test can advance time only to the next heartbeat, so let that be just after the longest safe lease.
+    // The next heartbeat is due just after the longest safe lease.
     let pace = |mode| Pace { heartbeat: Duration::from_millis(137), ..reading(mode) };
     for (mode, expected) in [(Reading::Lease, vec![1]), (Reading::Index, vec![])] {
         let mut leader = leader(pace(mode));
@@ -150,6 +236,9 @@ fn part_d_lease_answers_at_once_until_it_ends() {
     leader.receive(NodeId(2), ack(1, round(&sent), 1));
     let sent = ask(&mut leader, 2, get("color"));
     expect_value("each confirmed round renews the lease", "answered", vec![2], answered(&sent));
+
+    check_lease_counts_from_the_start_of_its_round();
+    check_lease_needs_a_confirmed_round();
 }
 
 #[test]
@@ -208,6 +297,27 @@ fn change(leader: &mut TestMember, tag: u64, change: Change) -> Vec<ClientReply>
     replies_in(&ask(leader, tag, Ask::Change(change)))
 }
 
+/// Checks that both temporary refusals come first for every change, even for one that is invalid or has no effect.
+fn check_every_change_waits() {
+    let mut too_early = successor_with(config(&[0, 1, 2], &[5]), Pace::default());
+    let mut under_way = successor_with(config(&[0, 1, 2], &[5]), Pace::default());
+    under_way.receive(NodeId(1), ack(2, 0, 5));
+    change(&mut under_way, 1, Change::Learn(NodeId(6)));
+    ask(&mut under_way, 2, Ask::Open);
+
+    for (leader, refusal) in [(&mut too_early, Refusal::TooEarly), (&mut under_way, Refusal::UnderWay)] {
+        for node in [0, 1, 5, 6, 7, 9].map(NodeId) {
+            for wanted in [Change::Learn(node), Change::Promote(node), Change::Remove(node)] {
+                let rule = format!(
+                    "{refusal:?} applies to every change (here: {wanted:?}, in {:?})",
+                    status(leader).config
+                );
+                expect(rule, vec![reply(3, Reply::Refused(refusal.clone()))], change(leader, 3, wanted));
+            }
+        }
+    }
+}
+
 #[test]
 fn part_d_members_change_one_at_a_time() {
     let (mut leader, _) = elected(3, Pace::default());
@@ -249,6 +359,21 @@ fn part_d_members_change_one_at_a_time() {
         vec![reply(1, Reply::Refused(Refusal::UnderWay))],
         change(&mut leader, 1, Change::Learn(NodeId(6))),
     );
+
+    check_every_change_waits();
+}
+
+/// Node 0 has missed its promotion at index 2, and the leader, node 1, has failed. Node 2 needs its vote.
+fn check_learner_answers_a_candidate() {
+    let mut learner = member_of(config(&[1, 2], &[]), Pace::default());
+    learner.receive(NodeId(1), entries_with(1, at(0, 0), vec![Payload::Config(config(&[1, 2], &[0]))], 1));
+    time_out(&mut learner);
+
+    for poll in [Poll::Pre, Poll::Real] {
+        let sent = learner.receive(NodeId(2), Message::RequestVote { term: 2, last: at(1, 2), poll });
+        let rule = "a learner grants its vote in `asked_to_vote`, because it may have been promoted without knowing it";
+        expect_requests(rule, &sent, &vote(2, poll), &[2]);
+    }
 }
 
 #[test]
@@ -283,6 +408,50 @@ fn part_d_learner_gets_a_vote_when_it_has_the_log() {
         );
         let expected = if is_behind { vec![reply(5, Reply::Refused(Refusal::Behind))] } else { vec![] };
         expect(rule, expected, change(&mut leader, 5, Change::Promote(NodeId(5))));
+    }
+
+    check_learner_answers_a_candidate();
+}
+
+/// Returns a leader with the commit index 5, whose log ends at index 8, and which sends batches of 2 entries. Its learners
+/// are nodes 5, 6 and 7, with the matchIndex 8, 3 and 2.
+fn leader_with_learners() -> TestMember {
+    let mut leader = successor_with(config(&[0, 1, 2], &[5, 6, 7]), Pace { batch: 2, ..Pace::default() });
+    leader.receive(NodeId(1), ack(2, 0, 5));
+    for tag in 6..=8 {
+        ask(&mut leader, tag, Ask::Open);
+    }
+    for (learner, matched) in [(5, 8), (6, 3), (7, 2)] {
+        leader.receive(NodeId(learner), ack(2, 0, matched));
+    }
+    leader
+}
+
+/// Checks the result of each change. `ForceChange` skips the provided check that the new voters are reachable.
+fn check_each_change_affects_only_its_node() {
+    let unchanged = config(&[0, 1, 2], &[5, 6, 7]);
+    for (wanted, expected, answer) in [
+        (Change::Learn(NodeId(4)), config(&[0, 1, 2], &[4, 5, 6, 7]), None),
+        (Change::Promote(NodeId(5)), config(&[0, 1, 2, 5], &[6, 7]), None),
+        (Change::Promote(NodeId(6)), config(&[0, 1, 2, 6], &[5, 7]), None),
+        (Change::Remove(NodeId(2)), config(&[0, 1], &[5, 6, 7]), None),
+        (Change::Remove(NodeId(6)), config(&[0, 1, 2], &[5, 7]), None),
+        (Change::Promote(NodeId(7)), unchanged.clone(), Some(Reply::Refused(Refusal::Behind))),
+        (Change::Promote(NodeId(9)), unchanged.clone(), Some(Reply::Refused(Refusal::NoLearner))),
+        (Change::Learn(NodeId(12)), unchanged.clone(), Some(Reply::Refused(Refusal::Unknown))),
+        (Change::Promote(NodeId(0)), unchanged.clone(), Some(Reply::Changed)),
+        (Change::Learn(NodeId(0)), unchanged.clone(), Some(Reply::Changed)),
+        (Change::Remove(NodeId(9)), unchanged.clone(), Some(Reply::Changed)),
+    ] {
+        let mut leader = leader_with_learners();
+
+        let sent = ask(&mut leader, 1, Ask::ForceChange(wanted));
+
+        let rule = format!(
+            "a valid change affects only its own node (here: {wanted:?}, with commit index 5, `pace.batch` 2, and the learners 5, 6 and 7 at matchIndex 8, 3 and 2)"
+        );
+        expect(&rule, Vec::from_iter(answer.map(|answer| reply(1, answer))), replies_in(&sent));
+        expect(&rule, expected, status(&leader).config);
     }
 }
 
@@ -328,8 +497,21 @@ fn part_d_impossible_changes_are_refused() {
         config(&[0], &[8]),
         status(&sole_voter).config,
     );
+    let got = change(&mut sole_voter, 3, Change::Remove(NodeId(0)));
+    expect(
+        "a learner does not replace the last voter",
+        vec![reply(3, Reply::Refused(Refusal::LastVoter))],
+        got,
+    );
     change(&mut sole_voter, 3, Change::Remove(NodeId(8)));
     expect("a sole voter can remove a learner", config(&[0], &[]), status(&sole_voter).config);
+
+    let (mut leader, _) = elected(2, Pace::default());
+    leader.receive(NodeId(1), ack(1, 0, 1));
+    ask(&mut leader, 1, Ask::ForceChange(Change::Remove(NodeId(1))));
+    expect("one of two voters can be removed", config(&[0], &[]), status(&leader).config);
+
+    check_each_change_affects_only_its_node();
 }
 
 #[test]

@@ -40,6 +40,11 @@ impl TestMember {
         Some((timer, self.deliver_own_messages(sent)))
     }
 
+    /// Advances time without firing a timer.
+    pub fn advance(&mut self, length: Duration) {
+        self.0.advance(length);
+    }
+
     pub fn crash_and_restart(&mut self, outcome: DiskOutcome) -> Vec<Sent<RaftMessage>> {
         let sent = self.0.crash_and_restart(outcome);
         self.deliver_own_messages(sent)
@@ -80,8 +85,13 @@ pub fn member(voters: u32) -> TestMember {
 }
 
 pub fn member_with(voters: u32, pace: Pace) -> TestMember {
+    member_of(Config::of((0..voters).map(NodeId)), pace)
+}
+
+/// Starts node 0 with the initial configuration `config`, which need not include it.
+pub fn member_of(config: Config, pace: Pace) -> TestMember {
     let (member, sent) = Solo::start(ME, move || {
-        let member = Member::new(Config::of((0..voters).map(NodeId)), 9, pace);
+        let member = Member::new(config.clone(), 9, pace);
         Node::Member(Box::new(if is_compiled_for(&["part_a", "part_b"]) {
             member.volatile()
         } else {
@@ -105,6 +115,11 @@ pub fn time_out(member: &mut TestMember) -> Vec<Sent<RaftMessage>> {
         member.fire_next_timer().expect("a follower or candidate must have its election timer set");
     expect("the next timer must be the election timer", Timer::Election, timer);
     sent
+}
+
+/// Returns the time until the election timer fires, if it is set.
+pub fn election_timer(member: &TestMember) -> Option<Duration> {
+    member.timers().find(|(timer, _)| **timer == Timer::Election).map(|(_, wait)| wait)
 }
 
 /// Elects a member in term 1. Returns it, with its no-op entry uncommitted, and the messages that it sent on
@@ -151,6 +166,11 @@ pub fn status(member: &TestMember) -> Status {
         Node::Member(member) => member.status(),
         Node::Client(_) => panic!("the node under test is a member"),
     }
+}
+
+/// Returns the member's replicated store.
+pub fn store(member: &TestMember) -> Store {
+    member.process().member().expect("the node under test is a member").service().clone()
 }
 
 /// Describes the member's role and term, as in "follower in term 2".
@@ -254,6 +274,12 @@ pub fn expect_requests(rule: &str, sent: &[Sent<RaftMessage>], request: &RaftMes
 pub fn expect_no_grant(rule: &str, sent: &[Sent<RaftMessage>]) {
     let grants = sent.iter().any(|sent| matches!(sent.message, Message::Vote { granted: true, .. }));
     expect_that(rule, "no Vote with `granted: true`", !grants, sent);
+}
+
+/// Checks that all writes were synced before the messages were sent.
+#[track_caller]
+pub fn expect_durable(rule: &str, sent: &[Sent<RaftMessage>]) {
+    expect_that(rule, "every message has `durable: true`", sent.iter().all(|sent| sent.durable), sent);
 }
 
 /// Builds a follower's reply that its log matches the leader's up to `index`.

@@ -132,7 +132,7 @@ impl<S: StateMachine + Send + Sync> Replicated<S> {
     /// # Errors
     /// Fails if `name` is not in [`Settings::members`], does not reply within 5 s, or does not catch up within 60 s. An
     /// election timeout above 1 s extends both limits in proportion. After [`CallError::Unknown`], the member may be a
-    /// learner, which receives the log but does not vote.
+    /// learner, which receives the log but does not count toward a majority.
     pub async fn add_member(&self, name: &str) -> Result<(), CallError> {
         let member = find_member(name, self.nodes).map_err(CallError::Refused)?;
         self.calls.requests.add_member(member).await

@@ -140,6 +140,14 @@ pub trait Nodes<P> {
     fn name(&self, node: NodeId) -> &str;
     /// Returns the number of nodes, including those that are down.
     fn count(&self) -> usize;
+    /// Returns the process that `node` would have if it lost its unsynced writes and restarted at `at`. The run does
+    /// not change. The cost grows with the size of the node's storage.
+    ///
+    /// Returns `None` if that process cannot start, and always in the model checker and for real processes.
+    #[doc(hidden)]
+    fn recovered(&self, _node: NodeId, _at: Time) -> Option<P> {
+        None
+    }
 }
 
 /// Checks invariants at every event of a run. A monitor may keep state between events.

@@ -461,6 +461,11 @@ impl Disk {
         self.written - self.unsynced.len() as u64
     }
 
+    /// Returns the synced data.
+    pub(crate) fn durable(&self) -> &Contents {
+        &self.durable
+    }
+
     /// Returns the size of the synced data, in bytes.
     pub(crate) fn synced_bytes(&self) -> usize {
         self.durable.size()

@@ -1,4 +1,4 @@
-//! The durable state of a crashed node, as the explorer shows it.
+//! The durable state of a node, for the explorer and for monitors.
 
 use super::node::Node;
 use crate::node::context::Context;
@@ -11,15 +11,15 @@ use crate::text::plural;
 impl<P: Process> Node<P> {
     /// Returns the process as it would be if the node restarted at `now`, or `None` if it cannot start.
     ///
-    /// Only a process can decode its own storage. It starts on a copy of the disk, and its effects are
-    /// discarded, so the run does not change.
+    /// Only a process can decode its own storage. It starts on a copy of the synced data, and its effects
+    /// are discarded, so the run does not change.
     pub(super) fn recovered(&self, id: NodeId, now: Time) -> Option<P> {
         let make = self.make.as_ref()?;
         if self.disk.damaged {
             return None;
         }
 
-        let mut contents = self.disk.contents.clone();
+        let mut contents = self.disk.durable().clone();
         let mut random = self.random.clone();
         let mut effects = Vec::new();
         // A panic becomes a violation only when the node really restarts.

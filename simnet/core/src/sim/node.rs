@@ -231,4 +231,8 @@ impl<P: Process> Nodes<P> for NodeTable<P> {
     fn count(&self) -> usize {
         self.all.len()
     }
+
+    fn recovered(&self, node: NodeId, at: Time) -> Option<P> {
+        self[node].recovered(node, at)
+    }
 }

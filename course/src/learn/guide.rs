@@ -8,9 +8,10 @@ use crate::workspace::paths::Paths;
 use crate::workspace::route::Route;
 use crate::workspace::selection::Selection;
 use crate::workspace::{own_parts, skipped, tasks};
-use course_run::lab::Lab;
+use course_run::lab::{Lab, Part};
 use course_run::show;
 use course_run::workspace::Workspace;
+use simnet::WorldKind;
 use simnet::lab::result::table;
 
 /// The names of the pages that follow the parts, each with its label.
@@ -49,12 +50,7 @@ pub fn closing(workspace: &Workspace, route: Option<&Route>, lab: &Lab, reader: 
     let number = lab.short();
     let except = if rest.points() < assigned.points() { ", except the skipped ones" } else { "" };
     let mut text = format!("Your parts of lab {number} pass{except}. To finish the lab:\n");
-    match missing_part(workspace, lab, reader) {
-        None => text.push_str(&format!("  run it: cargo course run {number}\n")),
-        Some(missing) => {
-            text.push_str(&format!("  once {missing} is written: cargo course run {number}\n"));
-        }
-    }
+    text.push_str(&run_command(workspace, lab, reader));
     for page in lab.pages() {
         if let Some((_, label)) = CLOSING_PAGES.iter().find(|(name, _)| page.ends_with(name)) {
             text.push_str(&format!("  {label}: {}\n", lab.file(&page)));
@@ -82,27 +78,44 @@ pub fn demos(workspace: &Workspace, route: &Route, lab: &Lab) -> String {
     text + "\n"
 }
 
-/// Names a part that the programs of `lab` may need, and that still has a `todo!`.
-fn missing_part(workspace: &Workspace, lab: &Lab, reader: SolutionReader) -> Option<String> {
-    let mut needed = Vec::new();
-    match Paths::read(workspace).ok().and_then(|mut paths| paths.prerequisites.remove(&lab.short())) {
-        Some(prerequisites) => {
-            let selections =
-                prerequisites.programs.iter().flat_map(|parts| Selection::parse(workspace, parts));
-            needed.extend(selections.map(|selection| selection.lab));
-        }
-        // Only a workspace on a path has the prerequisites.
-        None => {
-            let folders = course_run::lab::with_imports(workspace, std::slice::from_ref(&lab.folder));
-            needed.extend(folders.unwrap_or_default().into_iter().flat_map(Lab::load));
+/// Formats the command that runs `lab`, with the unwritten code that it needs.
+fn run_command(workspace: &Workspace, lab: &Lab, reader: SolutionReader) -> String {
+    let command = format!("cargo course run {}", lab.short());
+    // A simulation runs the nodes of the graded tests, which pass, so it lacks no code of another lab.
+    let may_need_other_labs = lab.sheet.worlds.first() != Some(&WorldKind::Sim);
+
+    // Only a workspace on a path has the prerequisites.
+    let listed = listed_prerequisites(workspace, lab);
+    let mut needed = listed.clone().unwrap_or_else(|| vec![lab.clone()]);
+    needed.retain(|other| may_need_other_labs || other.folder == lab.folder);
+    for other in &needed {
+        if let Some(part) = last_unwritten_part(other, reader) {
+            return format!("  once {} of {} is written: {command}\n", part.name(), other.mention());
         }
     }
 
-    for other in &needed {
-        let tasks = tasks::all(other, reader.tasks);
-        if let Some(part) = other.sheet.parts.iter().rfind(|part| tasks::has_todo(other, &tasks, part)) {
-            return Some(format!("{} of {}", part.name(), other.mention()));
+    let mut text = format!("  run it: {command}\n");
+    if listed.is_none() && may_need_other_labs {
+        let folders = course_run::lab::with_imports(workspace, std::slice::from_ref(&lab.folder));
+        let mut imported = folders.unwrap_or_default().into_iter().flat_map(Lab::load);
+        if let Some(other) = imported.find(|other| last_unwritten_part(other, reader).is_some()) {
+            text.push_str(&format!(
+                "    if it needs an unwritten task of {}, it names that task\n",
+                other.mention()
+            ));
         }
     }
-    None
+    text
+}
+
+/// Returns the labs that `paths.toml` lists for the programs of `lab`, each with only the listed parts.
+fn listed_prerequisites(workspace: &Workspace, lab: &Lab) -> Option<Vec<Lab>> {
+    let prerequisites = Paths::read(workspace).ok()?.prerequisites.remove(&lab.short())?;
+    let selections = prerequisites.programs.iter().flat_map(|parts| Selection::parse(workspace, parts));
+    Some(selections.map(|selection| selection.lab).collect())
+}
+
+fn last_unwritten_part(lab: &Lab, reader: SolutionReader) -> Option<&Part> {
+    let tasks = tasks::all(lab, reader.tasks);
+    lab.sheet.parts.iter().rfind(|part| tasks::has_todo(lab, &tasks, part))
 }

@@ -87,6 +87,32 @@ fn end_of_a_partly_assigned_lab_names_the_missing_part() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
+fn end_of_a_lab_demands_no_lab_that_it_only_imports() {
+    // The graded tests show what a simulation needs, but not what a program in another world needs.
+    for (world, may_need_import) in [("sim", false), ("local", true)] {
+        let course = Fixture::new();
+        course.second_lab();
+        let manifest = course.read("01-counter/Cargo.toml") + "lab-tally = { path = \"../02-tally\" }\n";
+        course.write("01-counter/Cargo.toml", &manifest);
+        course.replace("01-counter/lab.toml", "[\"sim\"]", &format!("[\"{world}\"]"));
+        let starter = starter(&course, &["--lab", "01"]);
+        let counter = "01-counter/src/counter.rs";
+        fs::write(starter.path().join(counter), course.read(counter)).unwrap();
+
+        let output = course_in(starter.path(), &["test", "01"]);
+
+        output.expect(0, &["  run it: cargo course run 01\n"]);
+        assert_eq!(
+            output.stdout.contains("an unwritten task of lab 02"),
+            may_need_import,
+            "{}",
+            output.stdout
+        );
+    }
+}
+
+#[test]
 fn similar_names_the_compared_parts_that_a_path_hands_out() {
     let course = Fixture::new();
     let stage = "solved = ['01:a']\nsteps = [{ parts = ['01:b-b'], topic = 'undoing' }]";

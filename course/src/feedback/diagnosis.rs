@@ -17,7 +17,7 @@ pub struct Diagnosis {
     pub tasks: Vec<Task>,
     /// Whether there is one task, and the screen may name it without reservation.
     pub is_certain: bool,
-    /// The tasks of earlier parts that the test executes too, but which are not suspects.
+    /// The tasks of earlier parts that the test executes too, but which are not suspects. An end-to-end test has none.
     pub earlier: Vec<Task>,
     /// The IDs of the earlier parts whose code the test executes, and whose own tests have not run. Nothing says how
     /// likely a mistake is there, so their tasks are in neither list.
@@ -44,6 +44,8 @@ pub struct TaskFinder<'a> {
     pub test: &'a Test,
     /// All tasks of the lab.
     pub tasks: &'a [Task],
+    /// The names of the lab's failing tests.
+    pub failing: &'a [String],
     /// The IDs of the parts that have a failing test, or that the student has skipped.
     pub unfinished: &'a [String],
     /// The IDs of the other parts that have a test without a result.
@@ -80,14 +82,18 @@ impl<'a> TaskFinder<'a> {
             return Diagnosis::certain(Some(task));
         }
 
-        let mut diagnosis = self.suspects();
+        let mut diagnosis = self.suspects(failure);
         diagnosis.is_certain &= !failure.may_be_due_to_load();
         diagnosis
     }
 
-    /// Lists the test's own task, and then the other written tasks that it executes. Those that the fewest tests
-    /// execute come first, because other tests would probably have failed before this one.
-    fn suspects(&self) -> Diagnosis {
+    /// Lists the test's own task, and then the other written tasks that it executes. Those whose own tests fail come
+    /// first. Then come those that the fewest tests execute, because other tests would probably have failed before this
+    /// one.
+    ///
+    /// An end-to-end test, such as a storm, runs earlier code in states that the tests of its part do not reach.
+    /// Its list therefore ends with the tasks of the earlier parts, even if those parts pass.
+    fn suspects(&self, failure: &Failure) -> Diagnosis {
         let coverage = coverage::read(self.lab, self.tasks);
         let recorded = coverage.get(&self.test.name);
 
@@ -116,7 +122,7 @@ impl<'a> TaskFinder<'a> {
 
         executed.sort_by_key(|task| {
             let tests = coverage.values().filter(|titles| titles.contains(&task.task)).count();
-            (subject != Some(task), tests)
+            (subject != Some(task), !self.has_failing_test(task), tests)
         });
 
         let (mut listed, mut earlier): (Vec<&Task>, Vec<&Task>) =
@@ -126,6 +132,10 @@ impl<'a> TaskFinder<'a> {
         }
         let declared = self.declared_suspects();
         listed.extend(earlier.extract_if(.., |task| declared.contains(&task.task)));
+        let is_end_to_end = self.test.task.is_none() || failure.seed.is_some();
+        if is_end_to_end {
+            listed.append(&mut earlier);
+        }
 
         let mut is_certain = listed.len() == 1;
         if let Some(subject) = subject {
@@ -152,6 +162,13 @@ impl<'a> TaskFinder<'a> {
             .filter_map(|key| suspects.remove(key))
             .flatten()
             .collect()
+    }
+
+    /// Returns whether a test that was designed for `task` fails.
+    fn has_failing_test(&self, task: &Task) -> bool {
+        self.lab
+            .graded()
+            .any(|test| test.task.as_ref() == Some(&task.task) && self.failing.contains(&test.name))
     }
 
     /// Returns whether `task` is in an earlier part, and nothing suggests that this part is wrong.

@@ -21,6 +21,8 @@ use std::collections::BTreeSet;
 
 /// If the test executes more functions of earlier parts, the screen names only those parts.
 const MAX_EARLIER_FUNCTIONS: usize = 4;
+/// This many suspects get a line each. Any further ones share their lines, so that the failure still fits the screen.
+const MAX_DETAILED_SUSPECTS: usize = 7;
 
 /// Formats the IDs of parts as `Part A` or `Parts A, B`.
 fn name_parts<'a>(ids: impl IntoIterator<Item = &'a String>) -> String {
@@ -83,12 +85,19 @@ impl<'a> View<'a> {
                 untested.push(part.id.clone());
             }
         }
+        let mut failing = Vec::new();
+        for (name, has_passed) in &results.tests {
+            if !has_passed {
+                failing.push(name.clone());
+            }
+        }
         let solved = &Solved::read(workspace);
         let finder = TaskFinder {
             lab,
             part,
             test,
             tasks: &tasks,
+            failing: &failing,
             unfinished: &unfinished,
             untested: &untested,
             solved,
@@ -220,7 +229,8 @@ impl<'a> View<'a> {
 
     fn numbered_suspects(&self) -> String {
         let mut out = format!("{} one of these functions:\n", self.guess());
-        for (number, task) in (1..).zip(&self.diagnosis.tasks) {
+        let mut suspects = (1..).zip(&self.diagnosis.tasks);
+        for (number, task) in suspects.by_ref().take(MAX_DETAILED_SUSPECTS) {
             let title = format!("  {number}. {}", task.short_title());
             let places = self.places(task);
             let line = format!("{title}: {}", places.join("; "));
@@ -229,6 +239,18 @@ impl<'a> View<'a> {
             } else {
                 out.push_str(&format!("{title}:\n     {}\n", places.join("\n     ")));
             }
+        }
+
+        let mut rest = Vec::new();
+        for (number, task) in suspects {
+            if task.is_whole_file || task.function.is_empty() {
+                rest.push(format!("{} ({number})", task.short_title()));
+            } else {
+                rest.push(format!("`{}` ({number})", task.function));
+            }
+        }
+        if !rest.is_empty() {
+            out.push_str(&show::wrap(&format!("or in {}", rest.join(", ")), 2, table::width()));
         }
         out
     }

@@ -158,22 +158,31 @@ fn code_that_was_handed_out_solved_is_no_suspect() {
     assert_lacks(&next.expect(0, &["part_b_undo_is_exact", "look at: count a step\n"]).stdout, &["`undo`"]);
 }
 
-#[test]
-fn failure_of_lab_00s_server_does_not_mention_its_client() {
+/// Returns a workspace with a copy of a real lab, whose saved results say that only the `failing` tests have failed.
+fn with_saved_failures(lab: &str, failing: &[&str]) -> tempfile::TempDir {
     let root = tempfile::tempdir().unwrap();
-    let original = Path::new(env!("CARGO_MANIFEST_DIR")).join("../00-sockets");
+    let original = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(lab);
     for file in files::list_recursive(&original).unwrap() {
-        let path = root.path().join("00-sockets").join(&file);
+        let path = root.path().join(lab).join(&file);
         files::write(&path, std::fs::read(original.join(&file)).unwrap()).unwrap();
     }
-    let test = "part_d_a_copy_gets_the_same_answer_and_is_not_carried_out";
+
     let names: serde_json::Map<_, _> = files::read_json(&original.join("times.json")).unwrap();
     let tests: serde_json::Map<_, _> =
-        names.keys().map(|name| (name.clone(), (name != test).into())).collect();
-    let failures = serde_json::json!({ test: { "drawn": false, "text": "rule broken: x" } });
-    let results = serde_json::json!({ "lab": "00-sockets", "tests": tests, "failures": failures });
-    files::write(&root.path().join("target/course/00-sockets.json"), results.to_string()).unwrap();
+        names.keys().map(|name| (name.clone(), (!failing.contains(&name.as_str())).into())).collect();
+    let failure = serde_json::json!({ "drawn": false, "text": "rule broken: x" });
+    let failures: serde_json::Map<_, _> =
+        failing.iter().map(|name| (name.to_string(), failure.clone())).collect();
+    let results = serde_json::json!({ "lab": lab, "tests": tests, "failures": failures });
+    files::write(&root.path().join(format!("target/course/{lab}.json")), results.to_string()).unwrap();
     files::write(&root.path().join("Cargo.toml"), "[workspace]\n").unwrap();
+    root
+}
+
+#[test]
+fn failure_of_lab_00s_server_does_not_mention_its_client() {
+    let root =
+        with_saved_failures("00-sockets", &["part_d_a_copy_gets_the_same_answer_and_is_not_carried_out"]);
 
     let next = course_in(root.path(), &["next", "00"]);
     next.expect(0, &["  1. handle a request that may be a duplicate: 00-sockets/src/rpc/server.rs:"]);
@@ -293,6 +302,40 @@ fn test_shows_the_suspects_with_the_declared_ones() {
     let suspects = test.stdout.find("the mistake is").unwrap()..test.stdout.find("hint for").unwrap();
     starter.course(&["next", "01"]).expect(0, &[&test.stdout[suspects]]);
     assert_lacks(&test.stdout, &["less likely", ", open "]);
+}
+
+#[test]
+fn end_to_end_test_suspects_earlier_parts_too() {
+    let course = course();
+    course.replace("01-counter/lab.toml", "task = \"Part B: take a step back\"\n", "");
+    course.replace(COUNTER, "self.steps > 0", "self.steps > 1");
+
+    let test = course.course(&["test", "01"]);
+
+    test.expect(1, &["  2. take a step back: ", "  3. count a step: "]);
+    assert_lacks(&test.stdout, &["less likely"]);
+}
+
+/// Returns the screen for lab 10 after its `failing` tests have failed, and all others have passed.
+fn screen_of_lab_10(failing: &[&str]) -> String {
+    let root = with_saved_failures("10-raft", failing);
+    course_in(root.path(), &["next", "10"]).expect(0, &["the mistake is probably in"]).stdout.clone()
+}
+
+#[test]
+fn storm_of_rafts_last_part_suspects_its_election() {
+    let screen = screen_of_lab_10(&["part_d_members_and_leaders_change_in_any_storm"]);
+
+    assert!(screen.contains("`asked_to_vote`"), "{screen}");
+    assert_lacks(&screen, &["less likely", "  8. "]);
+}
+
+#[test]
+fn storm_first_suspects_a_task_whose_own_test_fails() {
+    let storm = "part_b_logs_become_equal_whatever_the_network_does";
+    let screen = screen_of_lab_10(&[storm, "part_b_entry_of_an_earlier_term_is_not_committed_by_counting"]);
+
+    assert!(screen.contains(storm) && screen.contains("  1. the commit rule"), "{screen}");
 }
 
 #[test]

@@ -35,11 +35,17 @@ impl Screen {
 
         // The student has written the parts up to the mistake and the test, and no others.
         let reached = last_changed.max(&part.id);
+        let failing: Vec<String> = tests
+            .iter()
+            .filter(|test| test.verdict.failure().is_some())
+            .map(|test| test.name.clone())
+            .collect();
         let finder = TaskFinder {
             lab: patched,
             part,
             test,
             tasks: &tasks::all(patched, hint_data::tasks),
+            failing: &failing,
             // No test of an earlier part has failed, because this is the first failure.
             unfinished: &[],
             untested: &[],

@@ -63,7 +63,8 @@ impl<S: StateMachine> ClientTable<S> {
     /// Classifies request `number` of `client`; see [`Known`] for the cases.
     ///
     /// Each client numbers its requests separately, in increasing order. A client that has restarted can have
-    /// an entry in both `under_way` and `answered`, and then only the higher number is its latest.
+    /// an entry in both `under_way` and `answered`, and then only the higher number is its latest. An evicted
+    /// result, [`Answer::Forgotten`], counts like any other.
     pub fn look_up(&self, client: ClientId, number: u64) -> Known<S> {
         // solution: begin — Part A: look up a request in the client table
         if let Some(latest) = self.under_way.get(&client)

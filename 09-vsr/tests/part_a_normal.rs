@@ -358,6 +358,13 @@ fn part_a_request_before_the_latest_is_ignored() {
     table.begin(&set(7, 3));
     let expected = [Known::Old, Known::Old, Known::UnderWay, Known::New];
     expect("`look_up` classifies requests 1 to 4 while 3 is in progress", expected, look_up(&table));
+    table.finish(ClientId(7), 3, Answer::Forgotten);
+    let expected = [Known::Old, Known::Old, Known::Answered(Answer::Forgotten), Known::New];
+    expect(
+        "(2) request 3 still counts as executed when its result has been evicted",
+        expected,
+        look_up(&table),
+    );
 }
 
 /// Admits, executes and drops random requests of one client, and compares the client table with a model.

@@ -23,6 +23,8 @@ pub use descriptors::{allow_many_open_files, explain_lack_of_descriptors};
 pub use ports::{reserve_ip, reserve_ports};
 pub use program::{Lines, Program, signal};
 
+pub(crate) use program::ignore_terminal_settings;
+
 use program::Transcript;
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -16,6 +16,19 @@ const SHOWN_LINES: usize = 60;
 /// How many characters of each line a failure message shows.
 const SHOWN_WIDTH: usize = 400;
 
+/// The variables with which a user changes the colors or the layout of a program's output, even in a pipe.
+const TERMINAL_VARIABLES: [&str; 6] =
+    ["CLICOLOR", "CLICOLOR_FORCE", "COLUMNS", "FORCE_COLOR", "LINES", "PYTHON_COLORS"];
+
+/// Keeps the user's [`TERMINAL_VARIABLES`] from `command`. Those that the test has set itself stay.
+pub(crate) fn ignore_terminal_settings(command: &mut Command) {
+    for variable in TERMINAL_VARIABLES {
+        if command.get_envs().all(|(name, _)| name != variable) {
+            command.env_remove(variable);
+        }
+    }
+}
+
 /// A child process, which is killed on drop. Threads read its output, so that it never blocks on a full pipe.
 ///
 /// Two pipes do not preserve the order between their lines. A test that depends on that order uses
@@ -80,6 +93,7 @@ impl Program {
     #[track_caller]
     fn spawn(command: &mut Command) -> Self {
         explain_lack_of_descriptors();
+        ignore_terminal_settings(command);
         let command_line = command_line(command);
         let child = match command.spawn() {
             Ok(child) => ChildGuard::new(child),

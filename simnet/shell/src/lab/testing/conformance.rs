@@ -132,6 +132,7 @@ impl Subject<'_> {
     /// Builds a command from the whitespace-separated arguments in `line`, and adds `--protocol`.
     fn command(&self, line: &str) -> Command {
         let mut command = Command::new(self.program);
+        crate::test_kit::ignore_terminal_settings(&mut command);
         // These variables select the seeds and traces of the calling test's own simulations, and must not
         // affect the binary under test.
         for name in ["SIMNET_SEEDS", "SIMNET_SEED", "SIMNET_TRACE", "SIMNET_KEPT"] {

@@ -5,7 +5,8 @@
 #[path = "../../../tests/scripted/mod.rs"]
 pub mod scripted;
 
-use latencies::database::Database;
+use anyhow::{Result, ensure};
+use latencies::database::{Database, Product};
 use latencies::delivery::Delivery;
 use std::fmt::Debug;
 use std::time::{Duration, Instant, SystemTime};
@@ -46,11 +47,19 @@ pub fn expect<T: Debug + PartialEq>(rule: &str, expected: T, got: T) {
     assert!(expected == got, "rule broken: {rule}\n  expected: {expected:?}\n  got: {got:?}");
 }
 
-/// Waits until a database that is starting responds.
+/// Waits until a database that is starting accepts writes.
 pub async fn wait_until_ready(database: &Database) {
     let deadline = Instant::now() + SERVER_TIMEOUT;
-    while let Err(error) = database.product().await {
+    while let Err(error) = check_ready(database).await {
         assert!(Instant::now() < deadline, "the database did not start within {SERVER_TIMEOUT:?}: {error:#}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
+}
+
+async fn check_ready(database: &Database) -> Result<()> {
+    // A starting InfluxDB can answer `/health` while it still refuses writes.
+    if database.product().await? == Product::InfluxDb {
+        ensure!(database.client.ready().await?, "`/ready` reports that InfluxDB is still starting");
+    }
+    Ok(())
 }

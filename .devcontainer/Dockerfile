@@ -9,3 +9,9 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/*
 
 RUN rustup component add clippy rust-src rustfmt
+
+# The student's account. On a Linux host, the editor gives it the student's own user ID, so that new files belong to them.
+# Mininet needs sudo.
+RUN useradd --create-home --shell /bin/bash --uid 1000 student \
+    && echo 'student ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/student \
+    && chmod 440 /etc/sudoers.d/student

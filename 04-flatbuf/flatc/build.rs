@@ -2,6 +2,8 @@
 //!
 //! Without flatc the package still builds, and `src/without_flatc.rs` replaces the code that needs it.
 
+mod schema_rules;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, exit};
 use std::{env, fs};
@@ -59,18 +61,28 @@ fn flatc_version() -> Option<[u32; 3]> {
 /// Runs `flatc --rust -o OUT_DIR schema/NAME.fbs`. An error in the schema fails the build.
 fn generate(name: &str, out_dir: &Path) {
     let schema = format!("schema/{name}.fbs");
+    let text = fs::read(&schema).unwrap_or_else(|error| fail(&format!("cannot read {schema}: {error}")));
+    if let Err(reason) = schema_rules::check(&String::from_utf8_lossy(&text)) {
+        fail(&format!("{schema} is refused, because {reason}"));
+    }
+
     let mut flatc = Command::new("flatc");
     flatc.arg("--rust").arg("-o").arg(out_dir).arg(&schema);
     let output = flatc.output().expect("flatc should start, because it has printed its version");
-    if output.status.success() {
-        return;
+    if !output.status.success() {
+        // Some versions of flatc print their errors to standard output.
+        let message = [output.stdout, output.stderr].concat();
+        fail(&format!("flatc rejects {schema}: {}", String::from_utf8_lossy(&message)));
     }
+    if !out_dir.join(format!("{name}_generated.rs")).exists() {
+        fail(&format!("flatc generates no code from {schema}; next: declare a table in it"));
+    }
+}
 
-    // Some versions of flatc print their errors to standard output.
-    let message = [output.stdout, output.stderr].concat();
-    let message = String::from_utf8_lossy(&message);
+/// Fails the build with `message`, which Cargo needs on one line.
+fn fail(message: &str) -> ! {
     let words: Vec<&str> = message.split_whitespace().collect();
-    println!("cargo::error=flatc rejects {schema}: {}", words.join(" "));
+    println!("cargo::error={}", words.join(" "));
     exit(0);
 }
 

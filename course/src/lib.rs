@@ -114,7 +114,7 @@ fn refuse_run(error: &clap::Error) -> ExitCode {
 
 /// Parses the command line and runs the subcommand.
 pub fn main() -> ExitCode {
-    if let Some(status) = teach::called() {
+    if let Some(status) = teach::called().or_else(scoring::lints::called) {
         return status;
     }
     let found = Workspace::find();

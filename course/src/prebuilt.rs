@@ -120,8 +120,18 @@ pub fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// Copies a file and its modification time, because Cargo rebuilds output that is older than its inputs.
+///
+/// The copy's permissions follow the current umask, and not the one under which the original was built.
 fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
-    fs::copy(from, to)?;
+    let mut original = File::open(from)?;
+    let mut options = File::options();
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+        let is_executable = original.metadata()?.mode() & 0o100 != 0;
+        options.mode(if is_executable { 0o777 } else { 0o666 });
+    }
+    io::copy(&mut original, &mut options.write(true).create(true).truncate(true).open(to)?)?;
     copy_modification_time(from, to)
 }
 

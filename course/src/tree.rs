@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 use course_run::lab::Lab;
 use course_run::workspace::files;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{Cursor, Write};
 use std::path::{Path, PathBuf};
@@ -98,6 +98,20 @@ pub fn write(root: &Path, tree: &Tree) -> Result<()> {
     remove_extra_files(root, "", tree)?;
     for (name, file) in tree {
         write_file(&root.join(name), file)?;
+    }
+    Ok(())
+}
+
+/// Like [`write()`], but every user can read `root` and its contents, whatever the umask is.
+pub fn write_public(root: &Path, tree: &Tree) -> Result<()> {
+    write(root, tree)?;
+    let mut directories = BTreeSet::from([Path::new("")]);
+    for (name, file) in tree {
+        set_mode(&root.join(name), if file.executable { 0o755 } else { 0o644 })?;
+        directories.extend(Path::new(name).ancestors().skip(1));
+    }
+    for directory in directories {
+        set_mode(&root.join(directory), 0o755)?;
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 
     practicals.py solved LAB…    scores the reference solution with `cargo test … | cargo course score`
     practicals.py all LAB…       also scores it untouched and half solved, compares with `cargo course test`,
-                                 runs `submit` and `grade`, and tries the page's other commands
+                                 grades a class of archives from `submit`, and tries the page's other commands
 
 The script needs Python 3.11, Linux namespaces, and the software of those tests that have points.
 """
@@ -27,8 +27,14 @@ from shared_starter import WORKSPACE
 SCRATCH = ROOT / "target" / "practicals-graded"
 # The practicals share a build directory, and thus the builds of their common dependencies.
 BUILDS = ROOT / "target" / "starter-practicals"
-# The practicals that the sandbox can run.
-GRADED_IN_SANDBOX = ("03", "05")
+# The flags that `grade` needs for a practical.
+GRADE_FLAGS = {"07": ["--no-sandbox"]}
+# Edits of lab 04's schema that would read a file or bring in code, each with the reason for its refusal.
+HOSTILE_SCHEMAS = {
+    "includes": ("namespace", 'include "/etc/passwd";\nnamespace', "it includes"),
+    "default": ("room:string;", 'room:string = "attic";', "has a default"),
+    "extension": ("root_type", 'file_extension "\\"; fn evil() {} //";\nroot_type', "backslash"),
+}
 # A task's region in a Rust file of the reference solution.
 REGION = re.compile(r"// solution: begin — (?P<title>[^\n]*)\n.*?// solution: end", re.DOTALL)
 
@@ -137,30 +143,46 @@ def check_solved_with_test(lab: Lab) -> None:
     compare_with_test(lab, check_solved(lab))
 
 
-def save_archive(lab: Lab, student: str, points: int) -> None:
-    """Checks that `submit` promises `points`, and saves its archive under a name that has them."""
+def save_archive(lab: Lab, student: str, points: int | None) -> Result:
+    """Saves the archive of `submit` and the points that it promises, which must be `points` if given."""
     submitted = run(f"cargo course submit {lab.number}:practical", WORKSPACE)
-    if lab.number not in GRADED_IN_SANDBOX:
-        if submitted.status != 2 or f"| cargo course score {lab.number}:practical" not in submitted.output:
-            raise submitted.failure("a refusal with the pipe")
-        return
-    submitted.expect(f"earns {points} of {max_points(lab)} points")
+    score = re.search(rf"earns (\d+) of {max_points(lab)} points", submitted.output)
+    if submitted.status != 0 or score is None or points not in (None, int(score[1])):
+        raise submitted.failure(f"{points} points")
     uploads = SCRATCH / lab.number / "uploads"
     uploads.mkdir(parents=True, exist_ok=True)
     archive = WORKSPACE / "target" / "submit" / f"{lab.directory}-practical.zip"
     shutil.copyfile(archive, uploads / f"{student}.zip")
     with (uploads.parent / "promised.txt").open("a", encoding="utf-8") as promised:
-        print(student, points, file=promised)
+        print(student, score[1], file=promised)
+    return submitted
+
+
+def save_edited(lab: Lab, student: str, file: str, old: str, new: str) -> Result:
+    """Saves the archive of the reference solution, with the first `old` in `file` replaced by `new`."""
+    text = (ROOT / lab.directory / file).read_text(encoding="utf-8")
+    edited = re.sub(rf"(?m)^( *){re.escape(old)}", lambda match: match[1] + new, text, count=1)
+    shared_starter.write(WORKSPACE / lab.directory / file, edited.encode())
+    try:
+        return save_archive(lab, student, None)
+    finally:
+        shared_starter.solve(lab, [file])
 
 
 def check_grades(lab: Lab) -> None:
     """Checks that `grade` gives each archive the points that `submit` has promised."""
     save_archive(lab, "solved", max_points(lab))
-    if lab.number not in GRADED_IN_SANDBOX:
-        return
+    first_source = next(file for file in lab.config["practical"]["files"] if file.endswith(".rs"))
+    submitted = save_edited(lab, "uncompilable", first_source, "use ", "fn unfinished( {\nuse ")
+    submitted.expect("does not compile")
+    hostile = HOSTILE_SCHEMAS if lab.number == "04" else {}
+    for student, (old, new, reason) in hostile.items():
+        save_edited(lab, student, "flatc/schema/new.fbs", old, new).expect(reason)
+
     base = SCRATCH / lab.number
     start = time.monotonic()
     flags = ["--lab", f"{lab.number}:practical", "--out", str(base / "results")]
+    flags += GRADE_FLAGS.get(lab.number, [])
     run(shlex.join(["cargo", "course", "grade", str(base / "uploads"), *flags]), ROOT).expect()
     print(f"     `grade` takes {time.monotonic() - start:.0f} s, with its build")
 
@@ -170,6 +192,8 @@ def check_grades(lab: Lab) -> None:
         print(f"     {student}: {marks['points']} points, in {marks['millis'] / 1000:.1f} s")
         if marks["points"] != int(promised):
             raise Failure(f"`submit` gave {student} {promised} points, but `grade` gave {marks['points']}")
+        if student in hostile and hostile[student][2] not in str(marks["broken"]):
+            raise Failure(f"`grade` did not refuse the schema of {student}: {marks['broken']}")
 
 
 def main() -> None:

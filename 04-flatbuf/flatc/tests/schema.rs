@@ -2,37 +2,24 @@
 
 mod support;
 
-use flatbuffers_reflection::reflection::{Field, Object, root_as_schema};
+use flatbuffers_reflection::reflection::{Field, Object};
 use sensor::old;
 use sensor::reading::NewReading;
 use serde_json::json;
-use std::fs;
-use std::path::Path;
+use support::reflection::{compile, root_table};
 use support::{
-    broken, comparable, declarations, decode, edited_schema, encode, expect, flatc, new_readings, new_schema,
-    old_schema, temporary_directory, to_json, to_old, try_encode,
+    broken, comparable, declarations, decode, edited_schema, encode, expect, new_readings, new_schema,
+    old_schema, to_json, to_old, try_encode,
 };
 
 /// The id of `firmware` in `schema/old.fbs`.
 const FIRMWARE_ID: u16 = 2;
 
-/// Compiles a schema to its binary form, which describes its tables and fields.
-fn compile(schema: &Path) -> Vec<u8> {
-    let directory = temporary_directory();
-    flatc(&directory, &["--binary", "--schema"], schema, &[]).expect("the build has accepted the schema");
-    let name = schema.file_name().expect("a schema is a file");
-    fs::read(directory.path().join(name).with_extension("bfbs")).expect("flatc should write a binary schema")
-}
-
-fn root_table(compiled: &[u8]) -> Object<'_> {
-    let schema = root_as_schema(compiled).expect("flatc should write a valid binary schema");
-    schema.root_table().expect("the schema should have a root_type")
-}
-
-/// Describes each field that generated code can use, except `firmware` and `humidity`.
-fn other_fields(table: Object<'_>) -> Vec<String> {
+/// Describes each field of `table` that generated code can use, and that `old` has too, except `firmware`.
+fn other_fields(table: Object<'_>, old: Object<'_>) -> Vec<String> {
     let mut fields: Vec<Field<'_>> = table.fields().iter().collect();
-    fields.retain(|field| !field.deprecated() && !["firmware", "humidity"].contains(&field.name()));
+    fields.retain(|field| !field.deprecated() && field.name() != "firmware");
+    fields.retain(|field| old.fields().iter().any(|old_field| old_field.name() == field.name()));
     fields.into_iter().map(describe).collect()
 }
 
@@ -69,7 +56,7 @@ fn practical_schema_keeps_the_table_and_its_other_fields() {
 
     expect("the namespace and the table keep their names", old_table.name(), new_table.name());
     let rule = "the other fields keep their names, types, ids and defaults";
-    expect(rule, other_fields(old_table), other_fields(new_table));
+    expect(rule, other_fields(old_table, old_table), other_fields(new_table, old_table));
     let has_humidity =
         new_table.fields().iter().any(|field| field.name() == "humidity" && !field.deprecated());
     expect("the table has the field `humidity`", true, has_humidity);

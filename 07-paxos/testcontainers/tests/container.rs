@@ -9,7 +9,6 @@ use serde_json::json;
 use std::time::Duration;
 use support::events::{Action, Recorder};
 use support::{docker, expect, with_docker};
-use testcontainers::core::WaitFor;
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -33,6 +32,12 @@ fn with_deployment(body: impl AsyncFnOnce(&Deployment) -> Result<()>) -> Result<
 /// Formats the properties of `container` with a Go template.
 fn inspect(container: &Container, template: &str) -> String {
     docker(&["inspect", "--format", template, container.id()])
+}
+
+/// Returns whether the `Debug` output of a condition shows that it waits for the first `listens on` on stderr.
+fn waits_until_listening(condition: &str) -> bool {
+    let reads_stderr = condition.contains("StdErr") || condition.contains("BothStd");
+    reads_stderr && condition.contains("listens on") && condition.contains("times: 1 ")
 }
 
 #[test]
@@ -70,12 +75,12 @@ fn practical_request_describes_its_service() {
         expect("the container mounts only the service's volume, if there is one", expected, mounts);
 
         // Only its `Debug` output shows what a condition waits for.
-        let conditions = format!("{:?}", request.ready_conditions());
-        let correct =
-            [WaitFor::message_on_stderr("listens on"), WaitFor::message_on_either_std("listens on")];
+        let conditions: Vec<String> =
+            request.ready_conditions().iter().map(|condition| format!("{condition:?}")).collect();
         assert!(
-            correct.iter().any(|condition| conditions.contains(&format!("{condition:?}"))),
-            "rule broken: the container is ready once it prints `listens on` to stderr\n  got: {conditions}"
+            conditions.iter().any(|condition| waits_until_listening(condition)),
+            "rule broken: the container is ready once it prints `listens on` to stderr\n  got: {}",
+            conditions.join(", ")
         );
     }
 }

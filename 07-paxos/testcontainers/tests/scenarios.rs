@@ -231,7 +231,7 @@ fn practical_pause_test_detects_an_outdated_peer_list() {
 #[ignore = "needs a Docker engine and the image; run: docker/build 07"]
 fn practical_restart_test_detects_state_in_memory() {
     let contract = Contract {
-        fault: "after a client's request, each acceptor is killed, and started again in the same container",
+        fault: "after a client's request, each acceptor that runs (two or three) is killed, and started again in the same container",
         has_fault: steps::has_restart,
         flaw: Flaw::AcceptorsWithoutDataFlag,
         damage: Damage::VolatileVolumes,
@@ -243,7 +243,7 @@ fn practical_restart_test_detects_state_in_memory() {
 #[ignore = "needs a Docker engine and the image; run: docker/build 07"]
 fn practical_replacement_test_detects_missing_volumes() {
     let contract = Contract {
-        fault: "after a client's request, each acceptor's container is removed, and a new one is started",
+        fault: "after a client's request, the container of each acceptor that runs (two or three) is removed, and a new one is started",
         has_fault: steps::has_replacement,
         flaw: Flaw::AcceptorsWithoutVolumes,
         damage: Damage::VolatileVolumes,

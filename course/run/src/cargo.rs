@@ -1,5 +1,6 @@
 //! Invokes Cargo, and collects the executables and diagnostics that it produces.
 
+mod known_sources;
 pub mod layout;
 pub mod stale;
 
@@ -125,7 +126,9 @@ impl Build<'_> {
     fn run_with(&self, arguments: &[&str], variables: &[(&str, &Path)]) -> Result<Built> {
         let color = self.verbose && terminal::use_color(&stderr());
         let format = if color { "json-diagnostic-rendered-ansi" } else { "json" };
-        let mut cargo = self.command();
+        let layout = layout::Layout::of(self.root, self.target);
+        stale::invalidate_in(&layout, self.root, self.target);
+        let mut cargo = layout::command(self.root, self.target);
         cargo.args(arguments).arg(format!("--message-format={format}"));
         cargo.envs(variables.iter().copied());
         let mut cargo_stderr = tempfile::tempfile()?;
@@ -162,6 +165,10 @@ impl Build<'_> {
         }
 
         built.ok = child.wait()?.success();
+        if self.target.is_none() {
+            // This records the contents that were compiled.
+            stale::invalidate_in(&layout, self.root, None);
+        }
         if !built.ok && !self.verbose {
             let cargo_stderr = limits::read_from_start(&mut cargo_stderr)?;
             // Progress lines would only obscure the error.

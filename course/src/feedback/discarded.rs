@@ -1,5 +1,6 @@
 //! Finds the changes in a student's workspace that grading would discard, and says what to do about each.
 
+use crate::scoring::own_files;
 use crate::syntax::tokens::{self, Token};
 use crate::workspace::given::checksums::Checksums;
 use crate::workspace::given::{self, FOLDER, additions};
@@ -9,6 +10,7 @@ use course_run::workspace::{Workspace, files};
 use simnet::lab::result::table;
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 
 /// The maximum number of changes that a warning lists.
 const MAX_LISTED: usize = 4;
@@ -142,6 +144,10 @@ fn changed_provided_files(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
 
     let mut changes = Vec::new();
     for file in files {
+        if !file.ends_with(".rs") && !file.ends_with(".toml") {
+            changes.extend(change_in_data_file(lab, &originals, &file));
+            continue;
+        }
         let Ok(original) = files::read(&originals.join(&file)) else { continue };
         let file = given::current_path(lab, file);
         let Some(own) = lab.read(&file) else {
@@ -173,6 +179,17 @@ fn changed_provided_files(workspace: &Workspace, lab: &Lab) -> Vec<Change> {
         }
     }
     changes
+}
+
+/// Compares a provided `file` that is neither Rust nor TOML, and may be binary, with its copy in `originals`.
+fn change_in_data_file(lab: &Lab, originals: &Path, file: &str) -> Option<Change> {
+    let original = fs::read(originals.join(file)).ok()?;
+    let kind = match fs::read(lab.folder.path.join(file)) {
+        Ok(own) if own_files::is_same_text(&original, &own) => return None,
+        Ok(_) => Kind::OtherProvided,
+        Err(_) => Kind::Missing,
+    };
+    Some(Change { file: lab.file(file), line: None, kind })
 }
 
 /// Returns the changed files of a lab that its practical depends on: `lab.toml`, and the modules that the tests of the

@@ -7,6 +7,7 @@
 
 use crate::scoring::checkout::{Checkout, Settings, build_and_test};
 use crate::scoring::external;
+use crate::scoring::graded::MEMORY_LIMIT_MB;
 use crate::scoring::own_files::OwnFiles;
 use crate::scoring::results::LabResults;
 use crate::tree;
@@ -52,6 +53,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         // A student cannot change the flags of a hosted autograder.
         command: None,
         prints_failures: true,
+        memory_mb: MEMORY_LIMIT_MB,
+        variables: Vec::new(),
     };
     let tests = build_and_test(&checkout, &settings);
     checkout.write(&checkout.submitted)?;

@@ -150,7 +150,13 @@ fn reached_lab(workspace: &Workspace, name: Option<&str>) -> Result<Option<Lab>>
             (None, Some(assignment)) => Lab::load(assignment.lab().folder.clone())?,
             (None, None) => return Ok(None),
         };
-        return Ok(Some(without_skipped(workspace, position::reached_parts(workspace, &route, &lab))));
+        let reached = position::reached_parts(workspace, &route, &lab);
+        let results = LabResults::read(workspace, &lab).unwrap_or_default();
+        let rest = results.without_untested_solved(workspace, &reached);
+        return Ok(Some(without_skipped(
+            workspace,
+            if rest.sheet.parts.is_empty() { reached } else { rest },
+        )));
     }
 
     let all = lab::all(workspace)?;
@@ -168,6 +174,7 @@ fn reached_lab(workspace: &Workspace, name: Option<&str>) -> Result<Option<Lab>>
         },
     };
     let results = LabResults::read(workspace, &lab).unwrap_or_default();
+    let lab = results.without_untested_solved(workspace, &lab);
     let is_finished = results.next_part(&skipped::remove_from(workspace, &lab)).is_none();
     Ok(Some(without_skipped(workspace, if is_finished { lab.with_practical() } else { lab })))
 }

@@ -28,19 +28,26 @@ pub fn table(workspace: &Workspace, labs: &[Lab]) -> String {
     format!("\n{}", table::text(&table))
 }
 
-/// Describes how much of the practical is done, as in `2 of 5 tests; 1 not run`.
+/// Describes how much of the practical is done, as in `12 of 20 points; 1 test not run`.
 pub fn status(lab: &Lab, results: &LabResults) -> String {
     let Some(practical) = &lab.sheet.practical else { return String::new() };
-    let tests = practical.to_part().tests;
+    let part = practical.to_part();
+    let tests = &part.tests;
     let passed = tests.iter().filter(|test| results.has_passed(test)).count();
     let not_run = tests.iter().filter(|test| !results.unmet_needs(test).is_empty()).count();
-    let all = show::count(tests.len(), "test");
+    let done = if part.points() > 0 {
+        let earned: u32 = tests.iter().filter(|test| results.has_passed(test)).map(|test| test.points).sum();
+        format!("{earned} of {}", show::count(part.points() as usize, "point"))
+    } else {
+        format!("{passed} of {}", show::count(tests.len(), "test"))
+    };
     match (passed, not_run) {
         (0, 0) => "not started".to_owned(),
         _ if passed == tests.len() => "all".to_owned(),
         _ if not_run == tests.len() => "not run".to_owned(),
-        (_, 0) => format!("{passed} of {all}"),
-        _ => format!("{passed} of {all}; {not_run} not run"),
+        (_, 0) => done,
+        _ if part.points() > 0 => format!("{done}; {} not run", show::count(not_run, "test")),
+        _ => format!("{done}; {not_run} not run"),
     }
 }
 

@@ -77,7 +77,7 @@ fn next_lab(workspace: &Workspace, labs: &[Lab]) -> String {
     if let Some(step) = results.as_ref().and_then(|results| practical::next_step(workspace, lab, results)) {
         return format!("\n{step}");
     }
-    let rest = skipped::remove_from(workspace, lab);
+    let rest = results.clone().unwrap_or_default().parts_to_work_on(workspace, lab);
     match results.and_then(|results| results.next_part(&rest)) {
         Some(part) => format!(
             "\nnext: continue with lab {}, {} ({}): cargo course next {0}\n",

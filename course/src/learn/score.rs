@@ -33,6 +33,9 @@ use transcript::{Binary, Transcript, Verdict};
 /// How to use the command, for error messages.
 const USAGE: &str = "cargo test --no-fail-fast -p lab-paxos --test 'part_*' | cargo course score 07";
 
+/// The variable that makes Cargo act as if it had the flag `--quiet`.
+const QUIET_VAR: &str = "CARGO_TERM_QUIET";
+
 /// The maximum size of the input. It leaves room for tests that print a lot with `--nocapture`.
 const MAX_INPUT_MIB: u64 = 128;
 
@@ -243,18 +246,23 @@ impl<'a> Score<'a> {
             has_ignored: ignored > 0,
             has_changes: !self.discarded.is_empty(),
         };
-        let cause = if is_stale { Some(Cause::StaleBuild) } else { evidence.cause() };
 
         let unclear = self.unclear_note();
         let is_complete =
             self.lab.graded().all(|test| self.status(test).earns_points() || self.is_excused(test));
-        let (text, is_doubt) = match cause {
+        let (mut text, is_doubt) = match evidence.cause() {
             Some(cause) if cause.is_doubt() || unclear.is_empty() => {
                 (cause.describe(self.workspace, self.selection, not_run), cause.is_doubt())
             }
             _ => (unclear.clone(), !unclear.is_empty()),
         };
-        Conclusion { text, exit_status: if is_doubt { UNDECIDED } else { u8::from(!is_complete) } }
+        if is_stale {
+            text.push_str(&Cause::StaleBuild.describe(self.workspace, self.selection, not_run));
+        }
+        Conclusion {
+            text,
+            exit_status: if is_doubt || is_stale { UNDECIDED } else { u8::from(!is_complete) },
+        }
     }
 
     fn not_graded_note(&self) -> String {
@@ -312,23 +320,41 @@ fn read_binaries(input: impl Read, labs: &[Lab]) -> Result<Vec<Binary>> {
 
     let graded: BTreeSet<&str> = labs.iter().flat_map(Lab::graded).map(|test| test.name.as_str()).collect();
     let mut transcript = Transcript::new(&graded);
+    let mut has_started = false;
     for line in String::from_utf8_lossy(&bytes).lines() {
-        if line.contains('\x1b') {
-            transcript.read_line(&console::strip_ansi_codes(line));
-        } else {
-            transcript.read_line(line);
-        }
+        let line = if line.contains('\x1b') { console::strip_ansi_codes(line) } else { line.into() };
+        // Once a test binary runs, a test can print anything.
+        has_started |= line.starts_with("running ");
+        ensure!(
+            has_started || !is_from_nextest(&line),
+            "the input is not the output of `cargo test`, but that of nextest, so it has no points; next: use `cargo test`, as in {USAGE}"
+        );
+        transcript.read_line(&line);
     }
 
     let is_quiet = transcript.is_quiet;
     let binaries = transcript.finish();
     let names_graded_test =
         binaries.iter().flat_map(|binary| binary.tests.keys()).any(|name| graded.contains(&**name));
-    ensure!(
-        names_graded_test || !is_quiet,
-        "the output does not name the tests that passed; next: run `cargo test` without --quiet"
-    );
+    if is_quiet && !names_graded_test {
+        let next = if std::env::var(QUIET_VAR).is_ok_and(|value| value == "true") {
+            format!("unset {QUIET_VAR}, and run `cargo test` again")
+        } else {
+            format!(
+                "run `cargo test` without --quiet; if Cargo's configuration has `term.quiet`, set {QUIET_VAR}=false"
+            )
+        };
+        bail!("the output does not name the tests that passed; next: {next}");
+    }
     Ok(binaries)
+}
+
+/// Returns whether `line` is one with which nextest starts or ends a run, or reports a test.
+fn is_from_nextest(line: &str) -> bool {
+    let line = line.trim_start();
+    line.starts_with("Nextest run ID ")
+        || (line.starts_with("Starting ") && line.contains(" across ") && line.contains(" binar"))
+        || ["PASS [", "FAIL [", "Summary ["].iter().any(|start| line.starts_with(start))
 }
 
 /// Selects those of `labs`, and of their practicals, that have a test among `results`. Fails if there are none.

@@ -3,12 +3,12 @@
 use crate::feedback::discarded;
 use crate::learn::position;
 use crate::prebuilt;
-use crate::scoring::checkout::{Checkout, Settings, build_and_test};
+use crate::scoring::checkout::{Checkout, PRACTICAL_LIMIT, Settings, build_and_test};
 use crate::scoring::failure::failure_heading;
-use crate::scoring::graded::Graded;
+use crate::scoring::graded::{Graded, MEMORY_LIMIT_MB};
 use crate::scoring::own_files::{self, OwnFiles};
 use crate::scoring::results::LabResults;
-use crate::scoring::{external, machine};
+use crate::scoring::{external, machine, needs};
 use crate::tree::{self, File, Tree};
 use crate::workspace::given;
 use crate::workspace::given::checksums::{self, Checksums};
@@ -40,9 +40,6 @@ pub struct Args {
 /// The name of the document that the report of `grade` shows to the instructor.
 const DESIGN_DOCUMENT: &str = "DESIGN.md";
 
-/// The time limit for each test of a practical. It has no recorded times, and a test may wait for a library's timeout.
-const PRACTICAL_LIMIT: Duration = Duration::from_secs(180);
-
 /// What a changed copy in `.given/` means for the archive.
 const UNVERIFIED: &str = "The points are unverified, because the archive was scored with those copies. \
     You can upload it, but it lacks any work that is only in a copy.";
@@ -50,7 +47,8 @@ const UNVERIFIED: &str = "The points are unverified, because the archive was sco
 /// Writes the archive, and prints its files, its score and the changes that it leaves out. Failing tests do not affect
 /// the exit status.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    let mut lab = Selection::parse_with_practical(workspace, &args.lab)?.package();
+    let selection = Selection::parse_with_practical(workspace, &args.lab)?;
+    let mut lab = selection.package();
     let given = Workspace { root: workspace.root.join(given::FOLDER) };
     let originals = given.root.join(&lab.folder.name);
     ensure!(
@@ -85,9 +83,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     show::out(&format!("wrote {archive}, with {}:\n{names}\n", show::count(packed.len(), "file")));
 
     let scratch = Workspace { root: dir.join("workspace") };
-    let score = write_scratch_copy(workspace, &lab, &packed, &scratch)
-        .and_then(|()| score(&scratch, args, &given))
-        .or_else(|error| explain_machine_fault(error, &workspace.target()));
+    let needs = if selection.is_practical() { needs::provide(&selection.lab) } else { Ok(()) };
+    let score = match needs {
+        Ok(()) => write_scratch_copy(workspace, &lab, &packed, &scratch)
+            .and_then(|()| score(&scratch, args, &given))
+            .or_else(|error| explain_machine_fault(error, &workspace.target())),
+        Err(unmet) => Ok(format!("{}warning: the archive is complete, but was not scored\n", unmet.advice)),
+    };
     if let Ok(score) = &score {
         show::out(score);
     }
@@ -133,11 +135,11 @@ pub fn reminder(workspace: &Workspace, lab: &Lab) -> String {
     )
 }
 
-/// Like [`reminder`], for the practical of `lab`. It is empty until that has earned points, and if `submit` refuses it.
+/// Like [`reminder`], for the practical of `lab`. It is empty until that has earned points.
 pub fn practical_reminder(workspace: &Workspace, lab: &Lab) -> String {
     let Ok(practical) = Selection::practical(lab) else { return String::new() };
     let points = LabResults::read(workspace, lab).unwrap_or_default().points(&practical.lab);
-    if points == 0 || !workspace.is_starter() || practical.obstacle_to_grading().is_some() {
+    if points == 0 || !workspace.is_starter() {
         return String::new();
     }
     format!("to hand in the practical: cargo course submit {}\n", practical.argument())
@@ -218,6 +220,8 @@ fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> 
         total: Duration::MAX,
         command: Some(format!("cargo course submit {}", selection.argument())),
         prints_failures: false,
+        memory_mb: MEMORY_LIMIT_MB,
+        variables: Vec::new(),
     };
     let results = build_and_test(&checkout, &settings)?;
 
@@ -246,13 +250,7 @@ fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> 
         format!("The archive earns, in each step of your path:\n  {}\n", steps.join("\n  "))
     };
 
-    let mut note = if selection.is_practical() {
-        "Like grading, this score omits the tests that need other software, which have no points.".to_owned()
-    } else {
-        "This score uses your own earlier labs and the public seeds. Grading uses the course's solutions of \
-         earlier labs, and may use secret seeds."
-            .to_owned()
-    };
+    let mut note = differences_from_grading(&selection).to_owned();
     if !lab.graded().all(|test| has_passed(&test.name)) {
         note.push_str(&format!(" `{}` explains a test that fails there too.", selection.test_command()));
     }
@@ -263,6 +261,18 @@ fn score(scratch: &Workspace, args: &Args, given: &Workspace) -> Result<String> 
         table::text(&table),
         first_exceeded_limit(lab, &results)
     ))
+}
+
+/// Says what the score of `selection` depends on, besides the archive.
+fn differences_from_grading(selection: &Selection) -> &'static str {
+    if !selection.is_practical() {
+        "This score uses your own earlier labs and the public seeds. Grading uses the course's solutions of earlier \
+         labs, and may use secret seeds."
+    } else if selection.lab.graded().any(|test| test.needs.iter().any(|need| need == "image")) {
+        "This score uses the image of your own lab. Grading uses that of the course's solution."
+    } else {
+        "Like grading, this score omits the tests that need other software and have no points."
+    }
 }
 
 /// Explains the first of `results` that has exceeded its time or memory. The text is empty if there is none.
@@ -334,9 +344,10 @@ fn left_out(workspace: &Workspace, lab: &Lab, own: &OwnFiles, packed: &Tree) -> 
     }
     if !of_practical.is_empty() {
         let practical = Selection::practical(lab)?;
-        let command = match practical.obstacle_to_grading() {
-            Some(_) => format!("to score it: {}", practical.test_command()),
-            None => format!("to hand it in: cargo course submit {}", practical.argument()),
+        let command = if practical.can_be_submitted() {
+            format!("to hand it in: cargo course submit {}", practical.argument())
+        } else {
+            format!("to test it: {}", practical.test_command())
         };
         text.push_str(&format!(
             "\nThe practical is an assignment of its own, so this score leaves out:\n{of_practical}{command}\n"

@@ -478,7 +478,7 @@ fn next_on_route(
     tasks: &[Task],
     results: &LabResults,
 ) -> String {
-    let reached = position::reached_parts(workspace, route, lab);
+    let reached = results.without_untested_solved(workspace, &position::reached_parts(workspace, route, lab));
     let is_finished = results.next_part(&reached).is_none() && results.is_current(&reached);
     let is_route_finished = position::current(workspace, route).is_none();
     match (is_finished, is_route_finished) {
@@ -496,6 +496,7 @@ fn next_on_route(
 
 /// Suggests the next step, which is usually the first unfinished part.
 fn next(workspace: &Workspace, lab: &Lab, tasks: &[Task], results: &LabResults) -> String {
+    let lab = &results.without_untested_solved(workspace, lab);
     let rest = skipped::remove_from(workspace, lab);
     let score = own_parts::full_score(workspace, lab);
     match results.next_part(&rest) {

@@ -4,10 +4,10 @@
 //! while it runs, so the checkout must be disposable.
 
 use crate::scoring::failure::{Cause, failure_heading};
-use crate::scoring::graded::{Graded, MEMORY_LIMIT_MB, PROPTEST_SEED, Report, TestRun, Verdict};
-use crate::scoring::partial_build::{self, Compile, CompileError};
+use crate::scoring::graded::{Graded, PROPTEST_SEED, Report, TestRun, Verdict};
+use crate::scoring::partial_build::{self, BrokenFile, Compile, CompileError};
 use crate::scoring::times::{self, Allowance};
-use crate::scoring::{external, unsafe_code};
+use crate::scoring::{external, lints, unsafe_code};
 use crate::workspace::Files;
 use anyhow::{Context, Result, bail};
 use course_run::lab::{self, Lab};
@@ -29,6 +29,9 @@ const MAX_SLOWDOWN: u32 = 2;
 /// The maximum number of lines that are printed for a failed test.
 const FAILURE_LINES: usize = 40;
 
+/// The time limit for each test of a practical. It has no recorded times, and a test may wait for a library's timeout.
+pub const PRACTICAL_LIMIT: Duration = Duration::from_secs(180);
+
 /// How the tests are run.
 pub struct Settings {
     /// The time limit for each test, if it is not derived from the reference solution's time.
@@ -39,6 +42,10 @@ pub struct Settings {
     pub command: Option<String>,
     /// Whether each failure is printed at once.
     pub prints_failures: bool,
+    /// The memory limit of each test process.
+    pub memory_mb: u64,
+    /// Further environment variables for the tests.
+    pub variables: Vec<(&'static str, String)>,
 }
 
 /// The time by which the results must be complete.
@@ -59,25 +66,35 @@ impl Deadline {
 
 /// Builds the lab, and returns the result of each graded test. Fails if the machine has prevented a fair result.
 pub fn build_and_test(checkout: &Checkout, settings: &Settings) -> Result<Vec<Graded>> {
-    let mut deadline = Deadline {
-        clock: Clock::start(),
-        total: settings.total,
-        test_time: Duration::ZERO,
-        own_time: Duration::ZERO,
-    };
-    let limit = settings.limit.or(external::limit(checkout.lab).map(Duration::from_secs));
-    let Checkout { workspace, lab, submitted, .. } = checkout;
-    for broken in
-        partial_build::build(lab, submitted.clone(), unsafe_code::is_forbidden(workspace, lab)?, checkout)?
-    {
+    let clock = Clock::start();
+    for broken in checkout.build()? {
         show::out(&format!("{}:\n{}\n\n", broken.describe_fallback(), broken.error));
     }
-    if deadline.time_left().is_zero() {
+    if clock.elapsed() >= settings.total {
         bail!(
             "the build used up all {} s, so nothing was graded; next: run the job again, or on a faster runner",
             settings.total.as_secs()
         );
     }
+
+    let results = run_tests(checkout, settings, clock)?;
+    let not_run = results.iter().filter(|result| result.verdict == Verdict::NotRun).count();
+    if not_run > 0 {
+        show::out(&format!(
+            "warning: the job's {} s were used up, so {} did not run and earned no points here\n",
+            settings.total.as_secs(),
+            show::count(not_run, "test")
+        ));
+    }
+    Ok(results)
+}
+
+/// Runs the graded tests of a checkout that has been [built](Checkout::build), until `clock` reaches the total time.
+pub fn run_tests(checkout: &Checkout, settings: &Settings, clock: Clock) -> Result<Vec<Graded>> {
+    let mut deadline =
+        Deadline { clock, total: settings.total, test_time: Duration::ZERO, own_time: Duration::ZERO };
+    let limit = settings.limit.or(external::limit(checkout.lab).map(Duration::from_secs));
+    let Checkout { workspace, lab, .. } = checkout;
 
     let times = times::read(lab);
     let mut results: Vec<Graded> = Vec::new();
@@ -96,7 +113,8 @@ pub fn build_and_test(checkout: &Checkout, settings: &Settings) -> Result<Vec<Gr
             isolated: true,
             limit: Some(limit.unwrap_or(measured)),
             command: settings.command.clone(),
-            memory_mb: MEMORY_LIMIT_MB,
+            memory_mb: settings.memory_mb,
+            variables: settings.variables.clone(),
             verbose: false,
             ..TestRun::all(&workspace.root, lab)
         };
@@ -115,19 +133,12 @@ pub fn build_and_test(checkout: &Checkout, settings: &Settings) -> Result<Vec<Gr
         results.extend(tests);
     }
 
-    let not_run = results.iter().filter(|result| result.verdict == Verdict::NotRun).count();
-    if not_run > 0 {
-        if deadline.own_time * MAX_SLOWDOWN < deadline.test_time {
-            bail!(
-                "the job's {} s were used up, mostly by waiting for the runner, so nothing was graded; next: run the job again, or on a faster runner",
-                settings.total.as_secs()
-            );
-        }
-        show::out(&format!(
-            "warning: the job's {} s were used up, so {} did not run and earned no points here\n",
-            settings.total.as_secs(),
-            show::count(not_run, "test")
-        ));
+    let is_cut_off = results.iter().any(|result| result.verdict == Verdict::NotRun);
+    if is_cut_off && deadline.own_time * MAX_SLOWDOWN < deadline.test_time {
+        bail!(
+            "the job's {} s were used up, mostly by waiting for the runner, so nothing was graded; next: run the job again, or on a faster runner",
+            settings.total.as_secs()
+        );
     }
     Ok(results)
 }
@@ -193,8 +204,8 @@ impl<'a> Checkout<'a> {
 
         let mut submitted = Files::new();
         for file in files::list_recursive(&lab.folder.path)? {
-            if file.ends_with(".rs") && (file.starts_with("src/") || lab.sheet.student_files.contains(&file))
-            {
+            let is_source = file.starts_with("src/") && file.ends_with(".rs");
+            if is_source || lab.sheet.student_files.contains(&file) {
                 let bytes =
                     fs::read(lab.folder.path.join(&file)).with_context(|| format!("cannot read {file}"))?;
                 if fs::read(originals.join(&file)).ok().as_ref() != Some(&bytes) {
@@ -205,6 +216,12 @@ impl<'a> Checkout<'a> {
         let cargo_flags =
             cargo::without_debug_info(&lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?);
         Ok(Checkout { workspace, lab, originals, submitted, target: None, cargo_flags })
+    }
+
+    /// Compiles as much of the submitted code as possible, and returns the files that had errors.
+    pub fn build(&self) -> Result<Vec<BrokenFile>> {
+        let forbids_unsafe = unsafe_code::is_forbidden(self.workspace, self.lab)?;
+        partial_build::build(self.lab, self.submitted.clone(), forbids_unsafe, self)
     }
 
     /// Replaces each submitted file with its version in `sources` or, if it has none, with the starter's.
@@ -236,14 +253,24 @@ impl Compile for Checkout<'_> {
             .args(["test", "--no-run", "--quiet", "--message-format=json", "--package", &self.lab.package()])
             .args(self.lab.test_files().into_iter().flat_map(|file| ["--test", file]))
             .args(&self.cargo_flags)
+            .arg("--color=never")
+            .envs(lints::variables()?)
+            .envs(lints::users_wrapper())
             .output()
             .context("cannot start `cargo`")?;
 
         let stdout = String::from_utf8_lossy(&output.stdout);
         let diagnostics: Vec<String> = stdout.lines().filter_map(diagnostic_in).collect();
-        let errors = partial_build::compile_errors(&diagnostics.join("\n"));
+        let mut errors = partial_build::compile_errors(&diagnostics.join("\n"));
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        // Cargo prints the errors of a build script as `error: PACKAGE@VERSION: MESSAGE`.
+        let prefix = format!("error: {}@", self.lab.package());
+        for line in stderr.lines().filter_map(|line| line.strip_prefix(&prefix)) {
+            let (_version, message) = line.split_once(": ").unwrap_or_default();
+            errors.push(CompileError::of_build_script(self.lab, message));
+        }
         if errors.is_empty() && !output.status.success() {
-            bail!("cargo failed with {}:\n{}", output.status, String::from_utf8_lossy(&output.stderr).trim());
+            bail!("cargo failed with {}:\n{}", output.status, stderr.trim());
         }
         partial_build::ensure_no_machine_fault(&errors)?;
         Ok(errors)

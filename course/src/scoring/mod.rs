@@ -9,6 +9,7 @@ pub mod external;
 pub mod failure;
 pub mod graded;
 pub mod libtest;
+pub mod lints;
 pub mod machine;
 pub mod needs;
 mod output;

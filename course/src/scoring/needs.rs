@@ -5,8 +5,10 @@
 use course_run::lab::{Lab, Need, Test};
 use course_run::{limits, show};
 use simnet::lab::result::table;
-use simnet::text::quoted;
+use simnet::text::{quoted, warn};
 use std::collections::BTreeSet;
+use std::error::Error;
+use std::fmt::{self, Display, Formatter};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -14,15 +16,81 @@ use std::time::Duration;
 /// The time limit of a check. `docker info` does not return while the daemon hangs.
 const CHECK_LIMIT: Duration = Duration::from_secs(60);
 
+/// The start of the check of a need that is an image. Without `--check`, the same command builds that image.
+const IMAGE_CHECK: [&str; 2] = ["docker/build", "--check"];
+
+/// The number of lines that are shown of a failed build of the image.
+const SHOWN_BUILD_LINES: usize = 20;
+
 /// Runs the check of each need of `tests` once. Returns the names of those that fail.
 ///
 /// The checks run in the root of the lab's own workspace, because a scratch copy lacks scripts such as `docker/build`.
+/// A [practical's package](Lab::practical_package) is always in such a copy, so its caller must [`provide`] the needs.
 pub fn unmet<'a>(lab: &Lab, tests: impl Iterator<Item = &'a Test>) -> BTreeSet<&'a String> {
-    // `..` would leave the workspace if the lab's directory is a symbolic link.
-    let root = lab.folder.path.parent().expect("a lab is a directory in a workspace");
+    if lab.folder.is_practical() {
+        return BTreeSet::new();
+    }
+    let root = root_of(lab);
     let mut names: BTreeSet<&String> = tests.flat_map(|test| &test.needs).collect();
     names.retain(|name| !find(lab, name).is_some_and(|need| is_met(root, need)));
     names
+}
+
+/// Checks the needs of the tests that grading runs for the practical of `lab`. If only the image is missing or outdated,
+/// it is built. Fails if a need remains unmet.
+pub fn provide(lab: &Lab) -> Result<(), Unmet> {
+    let Some(package) = lab.practical_package() else { return Ok(()) };
+    let mut names = unmet(lab, package.graded());
+    if let [name] = Vec::from_iter(&names)[..]
+        && let Some(need) = find(lab, name)
+        && need.check.iter().take(IMAGE_CHECK.len()).eq(IMAGE_CHECK)
+    {
+        build_image(lab, &need.check[IMAGE_CHECK.len()..]);
+        names = unmet(lab, package.graded());
+    }
+    if names.is_empty() {
+        return Ok(());
+    }
+
+    let needs = package.graded().flat_map(|test| &test.needs);
+    let advice = advice(lab, "test", needs.filter(|name| names.contains(name)));
+    Err(Unmet { names: names.into_iter().cloned().collect(), advice })
+}
+
+/// The needs that keep a practical from being graded.
+#[derive(Debug)]
+pub struct Unmet {
+    names: Vec<String>,
+    /// The [`advice`] on them.
+    pub advice: String,
+}
+
+impl Display for Unmet {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "the tests need {}, which this machine lacks", self.names.join(" and "))
+    }
+}
+
+impl Error for Unmet {}
+
+/// Builds the image with the programs of the labs that have these `numbers`, and prints the error if that fails.
+fn build_image(lab: &Lab, numbers: &[String]) {
+    let root = root_of(lab);
+    warn(format_args!(
+        "{:>12} the image from the code in {}, which replaces the tag `course:latest`",
+        "Building",
+        root.display()
+    ));
+    match limits::run(Command::new(IMAGE_CHECK[0]).args(numbers).current_dir(root), None) {
+        Ok(done) if done.status.is_some_and(|status| status.success()) => {}
+        Ok(done) => warn(show::tail(done.stderr.trim_end(), SHOWN_BUILD_LINES)),
+        Err(error) => warn(format_args!("warning: cannot run {}: {error}", IMAGE_CHECK[0])),
+    }
+}
+
+fn root_of(lab: &Lab) -> &Path {
+    // `..` would leave the workspace if the lab's directory is a symbolic link.
+    lab.folder.path.parent().expect("a lab is a directory in a workspace")
 }
 
 fn find<'a>(lab: &'a Lab, name: &str) -> Option<&'a Need> {

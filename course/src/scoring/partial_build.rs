@@ -198,6 +198,13 @@ pub struct CompileError {
 }
 
 impl CompileError {
+    /// Returns the error with which the build script of `lab` has rejected the student files that `message` names.
+    pub fn of_build_script(lab: &Lab, message: &str) -> Self {
+        let named = lab.sheet.student_files.iter().filter(|file| message.contains(*file));
+        let files = named.map(|file| compiled_path(lab, file)).collect();
+        CompileError { files, line: 0, text: format!("error: {message}") }
+    }
+
     /// Whether the error points to no source file, as after a crash or a failure of the linker.
     pub fn has_no_location(&self) -> bool {
         self.files.is_empty()

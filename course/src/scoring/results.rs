@@ -3,8 +3,8 @@
 use crate::scoring::external;
 use crate::scoring::failure::Failure;
 use crate::scoring::graded::{Graded, Verdict};
-use crate::workspace::skipped;
 use crate::workspace::solved::Solved;
+use crate::workspace::{own_parts, skipped};
 use anyhow::{Context, Result};
 use course_run::lab::{Lab, Part, Test};
 use course_run::workspace::{Workspace, files};
@@ -86,10 +86,9 @@ pub fn current_lab<'a>(workspace: &Workspace, labs: &'a [Lab]) -> Option<&'a Lab
     let solved = Solved::read(workspace);
     let mut unfinished = Vec::new();
     for lab in labs {
-        let rest = skipped::remove_from(workspace, lab);
         let is_finished = match LabResults::read(workspace, lab) {
-            Some(results) => results.is_finished(&rest),
-            None => solved.has_whole_lab(lab) || rest.sheet.parts.is_empty(),
+            Some(results) => results.is_finished(&results.parts_to_work_on(workspace, lab)),
+            None => solved.has_whole_lab(lab) || skipped::remove_from(workspace, lab).sheet.parts.is_empty(),
         };
         if !is_finished {
             unfinished.push(lab);
@@ -284,9 +283,25 @@ impl LabResults {
         files.any(|metadata| metadata.and_then(|metadata| metadata.modified()).ok() > tested)
     }
 
+    /// Returns `lab` without its skipped parts, and [without those that came solved](Self::without_untested_solved).
+    pub fn parts_to_work_on(&self, workspace: &Workspace, lab: &Lab) -> Lab {
+        skipped::remove_from(workspace, &self.without_untested_solved(workspace, lab))
+    }
+
+    /// Removes the parts of `lab` that came solved and have no results, if the student has gone on to its practical.
+    pub fn without_untested_solved(&self, workspace: &Workspace, lab: &Lab) -> Lab {
+        let mut rest = lab.clone();
+        if lab.only_practical().is_some_and(|practical| self.has_tested(&practical)) {
+            let own = own_parts::of(workspace, lab);
+            let is_tested = |part: &Part| part.tests.iter().any(|test| self.tests.contains_key(&test.name));
+            rest.sheet.parts.retain(|part| own.part(&part.id).is_ok() || is_tested(part));
+        }
+        rest
+    }
+
     /// Returns the lab's practical if it is the only part that has [open](Self::is_open) tests and is not skipped.
     pub fn open_practical(&self, workspace: &Workspace, lab: &Lab) -> Option<Part> {
-        let rest = skipped::remove_from(workspace, &lab.with_practical());
+        let rest = self.parts_to_work_on(workspace, &lab.with_practical());
         self.next_part(&rest).filter(|part| part.is_practical()).cloned()
     }
 

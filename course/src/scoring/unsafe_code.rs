@@ -7,12 +7,19 @@ use course_run::lab::Lab;
 use course_run::workspace::{Workspace, files};
 use std::path::Path;
 
-/// Returns the 1-based line of the first `unsafe` keyword. Comments, strings and longer names do not count, unless the
+/// The words that start unsafe code. `global_asm!` needs no `unsafe` keyword.
+const UNSAFE_WORDS: [&str; 2] = ["unsafe", "global_asm"];
+
+/// Returns the 1-based line of the first of the [`UNSAFE_WORDS`]. Comments, strings and longer names do not count, unless the
 /// file cannot be split into tokens.
 pub fn first_line(text: &str) -> Option<usize> {
-    let first_mention = text.lines().position(|line| line.contains("unsafe"))? + 1;
+    let first_mention =
+        text.lines().position(|line| UNSAFE_WORDS.iter().any(|word| line.contains(word)))? + 1;
     let Some(tokens) = exact::tokens(text) else { return Some(first_mention) };
-    tokens.iter().find(|token| token.text == "unsafe").map(|token| token.line)
+    tokens
+        .iter()
+        .find(|token| UNSAFE_WORDS.contains(&token.text.trim_start_matches("r#")))
+        .map(|token| token.line)
 }
 
 /// Returns the `file:line` of the first unsafe code in a student's workspace that the compiler would accept.
@@ -66,6 +73,7 @@ mod tests {
         let safe = "/// Not unsafe.\nfn is_unsafe() { f(\"unsafe\") } // unsafe\n";
         assert_eq!(first_line(safe), None);
         assert_eq!(first_line(&format!("{safe}pub/**/unsafe fn g() {{}}")), Some(3));
+        assert_eq!(first_line("#[allow(unsafe_code)]\nmod a { std::arch::r#global_asm!(\"\"); }"), Some(2));
         assert_eq!(first_line("#!x /*\nunsafe fn g() {} // */"), Some(2));
     }
 }

@@ -93,6 +93,7 @@ pub fn run(out: &Path, clone: &Workspace, silence_warnings: fn(&str) -> String) 
         page.push_str(&format!("  {command}\n"));
     }
     show::out(&format!("{page}  cargo course labs\n"));
+    show::out(&super::ignored::warning(out, &new.files));
     Ok(0)
 }
 

@@ -7,6 +7,7 @@ pub mod changed_copies;
 mod changed_parts;
 pub mod from_clone;
 mod hand_edits;
+pub mod ignored;
 pub mod merge;
 pub mod own_packages;
 pub mod own_settings;

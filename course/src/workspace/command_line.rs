@@ -16,6 +16,14 @@ pub fn replay(lab: &Lab, test: &Test) -> String {
     if lab.is_primer() {
         return format!("cargo test -p {} {}", lab.package(), test.name);
     }
+    if test.package.is_some() {
+        return format!(
+            "cargo test --manifest-path {}/Cargo.toml --test {} {} -- --include-ignored",
+            lab.package_dir(test),
+            test.file,
+            test.name
+        );
+    }
     format!("cargo course replay {} --test {}", lab.short(), test.name)
 }
 

@@ -7,6 +7,7 @@
 pub mod additions;
 pub mod checksums;
 
+use crate::tree;
 use crate::workspace::modules::{module_dir, other_path};
 use crate::workspace::plan::Plan;
 use crate::workspace::tasks;
@@ -282,6 +283,15 @@ pub fn restore(workspace: &Workspace, lab: &Lab) -> Result<()> {
     }
     let mut plan = Plan::new(workspace);
     for file in given_files(&originals, lab)? {
+        if !file.ends_with(".rs") {
+            let given = tree::read_file(&originals.join(&file))?;
+            let is_intact =
+                files::read(&originals.join(&file)).is_ok_and(|text| lab.read(&file) == Some(text));
+            if !is_intact {
+                plan.write(&lab.file(&file), given);
+            }
+            continue;
+        }
         let given = files::read(&originals.join(&file))?;
         let file = current_path(lab, file);
         let text = match lab.read(&file) {
@@ -334,9 +344,8 @@ pub fn differs(lab: &Lab, file: &str) -> bool {
 
 /// Returns the provided files that the lab's tests depend on, relative to the lab's directory.
 pub fn given_files(originals: &Path, lab: &Lab) -> Result<BTreeSet<String>> {
-    let affects_tests =
-        |file: &String| file.ends_with(".rs") || ["Cargo.toml", "lab.toml"].contains(&&**file);
-    let all = files::list_recursive(originals)?.into_iter();
+    let all = files::list_recursive(originals)?;
+    let code = code_that_names_files(originals, &all);
     let edited_by_students = lab.with_practical().sheet.student_files;
     // A whole-file task that was handed out solved has submodules, which are the student's too.
     let designs = tasks::listed(lab).into_iter().filter(|task| task.is_whole_file);
@@ -344,7 +353,44 @@ pub fn given_files(originals: &Path, lab: &Lab) -> Result<BTreeSet<String>> {
     let is_own = |file: &String| {
         edited_by_students.contains(file) || design_dirs.iter().any(|dir| file.starts_with(dir))
     };
-    Ok(all.filter(|file| affects_tests(file) && !is_own(file)).collect())
+    Ok(all.into_iter().filter(|file| affects_tests(file, &code) && !is_own(file)).collect())
+}
+
+/// Returns whether the tests may compile or read `file`. Other files, such as most experiments, are the student's to edit.
+fn affects_tests(file: &str, code: &str) -> bool {
+    let (directory, _) = file.split_once('/').unwrap_or_default();
+    if file.ends_with(".rs")
+        || ["Cargo.toml", "lab.toml"].contains(&file)
+        || ["src", "tests"].contains(&directory)
+    {
+        return true;
+    }
+    // Students put their programs in other languages there.
+    if directory == "external" || file.ends_with(".md") {
+        return false;
+    }
+
+    // The code may also compute the name, as in `format!("schema/{name}.fbs")`.
+    let computed = file.match_indices('/').map(|(slash, _)| format!("{}/{{", &file[..slash]));
+    let mut mentions = computed.chain([format!("\"{file}\""), format!("/{file}\"")]);
+    mentions.any(|mention| code.contains(&mention))
+}
+
+/// Returns the lines with which the build and the graded tests in `originals` can refer to `all` files there.
+fn code_that_names_files(originals: &Path, all: &[String]) -> String {
+    let mut code = String::new();
+    let has_parts = all.iter().any(|file| file.starts_with("tests/part_"));
+    for file in all.iter().filter(|file| file.ends_with(".rs")) {
+        let is_graded = match file.strip_prefix("tests/") {
+            Some(test) => !has_parts || test.starts_with("part_") || test.ends_with("/mod.rs"),
+            None => file == "build.rs",
+        };
+        if is_graded || file.starts_with("src/") {
+            let text = files::read(&originals.join(file)).unwrap_or_default();
+            code.extend(text.lines().filter(|line| is_graded || line.contains("include_")));
+        }
+    }
+    code
 }
 
 #[cfg(test)]

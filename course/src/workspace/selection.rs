@@ -3,7 +3,7 @@
 //! `07` selects the whole lab, `07:c` its parts up to C, and `07:d-e` its parts D to E. `07:practical` selects
 //! its practical, which no other selection includes.
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use course_run::lab::{self, Lab, Part, Practical};
 use course_run::workspace::Workspace;
 use std::collections::BTreeSet;
@@ -44,7 +44,7 @@ impl Selection {
         let selection = Self::parse_with_practical(workspace, text)?;
         ensure!(
             !selection.is_practical(),
-            "`{text}` cannot be selected here, because only `score`, `submit` and the grading of submissions take a practical; next: to run its tests, use `{}`",
+            "`{text}` cannot be selected here, because this command does not take a practical; next: to run its tests, use `{}`",
             selection.test_command()
         );
         Ok(selection)
@@ -55,18 +55,16 @@ impl Selection {
         Self::within(lab::find(workspace, Self::lab_name(text))?, text)
     }
 
-    /// Like [`parse`](Self::parse), but also accepts a practical that grading can run. [`Selection::lab`] is then the
+    /// Like [`parse`](Self::parse), but also accepts a practical with points. [`Selection::lab`] is then the
     /// [practical's package](Lab::practical_package).
     pub fn parse_for_grading(workspace: &Workspace, text: &str) -> Result<Self> {
         let selection = Self::parse_with_practical(workspace, text)?;
         let Some(package) = selection.practical_package() else { return Ok(selection) };
-        if let Some(obstacle) = selection.obstacle_to_grading() {
-            bail!(
-                "`submit` and `grade` cannot take `{text}`, because {obstacle}; next: run this in the student's workspace, on \
-                 their machine or on a disposable one:\n  {}",
-                selection.pipe()
-            );
-        }
+        ensure!(
+            selection.can_be_submitted(),
+            "`{text}` cannot be graded, because its tests have no points in lab.toml; next: to run them, use `{}`",
+            selection.test_command()
+        );
         Ok(Selection { lab: package, ..selection })
     }
 
@@ -80,21 +78,9 @@ impl Selection {
         self.practical_package().unwrap_or_else(|| self.lab.clone())
     }
 
-    /// Says why the sandbox cannot grade the selected practical. A submission gets no other program, no Docker socket,
-    /// and no run of a build script.
-    pub fn obstacle_to_grading(&self) -> Option<String> {
-        let package = self.practical_package()?;
-        let scored = self.lab.graded().filter(|test| test.points > 0);
-        let needs: BTreeSet<&str> = scored.flat_map(|test| &test.needs).map(String::as_str).collect();
-        if !needs.is_empty() {
-            Some(format!("its tests need what the sandbox lacks ({})", Vec::from_iter(needs).join(", ")))
-        } else if package.folder.path.join("build.rs").exists() {
-            Some("the sandbox does not run its build script".to_owned())
-        } else if package.points() == 0 {
-            Some("its tests have no points in lab.toml".to_owned())
-        } else {
-            None
-        }
+    /// Returns whether `submit` and `grade` take the selection, which they do unless it is a practical without points.
+    pub fn can_be_submitted(&self) -> bool {
+        !self.is_practical() || self.lab.points() > 0
     }
 
     /// Returns the command line that scores the selection with a plain `cargo test`.

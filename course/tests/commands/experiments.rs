@@ -495,7 +495,10 @@ fn each_measure_gets_a_column_and_a_line() {
 
     result.expect(0, &["steps  messages\n"]);
     let plot = course.course.read("plot.svg");
-    assert!(["steps", "messages", "Count"].iter().all(|label| plot.lines().any(|line| line == *label)), "{plot}");
+    assert!(
+        ["steps", "messages", "Count"].iter().all(|label| plot.lines().any(|line| line == *label)),
+        "{plot}"
+    );
 }
 
 #[test]

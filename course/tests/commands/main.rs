@@ -41,5 +41,6 @@ mod tasks_and_parts;
 mod teaching_material;
 mod upgrade;
 mod usage_errors;
+mod user_settings;
 mod watch;
 mod zero_points;

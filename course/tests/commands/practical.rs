@@ -1,5 +1,6 @@
 //! A lab's practical, in the commands of students and of instructors.
 
+mod grading;
 mod points;
 
 use crate::fixture::{CommandOutput, Fixture, course_in};

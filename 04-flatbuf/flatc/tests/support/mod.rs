@@ -2,6 +2,9 @@
 
 #![allow(dead_code, reason = "each test file uses only some of the functions")]
 
+pub mod reflection;
+
+use reflection::Presence;
 use sensor::NO_FLATC;
 use sensor::reading::{NewReading, OldReading};
 use serde_json::{Value, json};
@@ -100,12 +103,14 @@ pub fn temporary_directory() -> TempDir {
     TempDir::new().expect("a temporary directory should be created")
 }
 
-/// Converts JSON to a buffer with flatc.
+/// Converts JSON to a buffer with flatc. If the schema has a flag for the humidity, a humidity sets it.
 pub fn try_encode(schema: &Path, reading: &Value) -> Result<Vec<u8>, String> {
     let directory = temporary_directory();
-    let input = directory.path().join("reading.json");
+    let mut reading = reading.clone();
+    Presence::of_new_schema().set_flags(reading.as_object_mut().expect("a reading is a JSON object"));
+    let input = directory.path().join("input.json");
     fs::write(&input, reading.to_string()).expect("the directory should be writable");
-    flatc(&directory, &["--binary"], schema, &["reading.json"])?;
+    flatc(&directory, &["--binary"], schema, &["input.json"])?;
 
     // The schema may choose the extension of the output.
     fs::remove_file(input).expect("the directory should be writable");
@@ -130,12 +135,13 @@ pub fn encode(schema: &Path, reading: &Value) -> Vec<u8> {
 /// which a writer is free to omit.
 pub fn decode(schema: &Path, buffer: &[u8]) -> Result<Value, String> {
     let directory = temporary_directory();
-    fs::write(directory.path().join("reading.bin"), buffer).expect("the directory should be writable");
-    flatc(&directory, &["--json", "--strict-json"], schema, &["--", "reading.bin"])?;
+    fs::write(directory.path().join("buffer.bin"), buffer).expect("the directory should be writable");
+    flatc(&directory, &["--json", "--strict-json"], schema, &["--", "buffer.bin"])?;
 
-    let text = fs::read(directory.path().join("reading.json")).expect("flatc should write the JSON");
+    let text = fs::read(directory.path().join("buffer.json")).expect("flatc should write the JSON");
     let mut reading: Value = serde_json::from_slice(&text).map_err(|error| error.to_string())?;
     let fields = reading.as_object_mut().expect("a table is a JSON object");
+    Presence::of_new_schema().apply_flags(fields);
     fields.retain(|name, value| match name.as_str() {
         "seq_no" | "celsius" => value.as_f64() != Some(0.0),
         "sensor" | "room" | "humidity" => true,

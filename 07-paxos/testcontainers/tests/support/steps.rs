@@ -1,7 +1,7 @@
 //! Decides from Docker's events whether a scenario has injected the fault that its contract names.
 
 use super::events::{Action, Event};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The acceptors of every deployment.
@@ -46,6 +46,11 @@ impl<'a> Cluster<'a> {
         let is_running = |node| self.are(State::Running, &[node]);
         (is_running("c1") || is_running("c2")) && (is_running("p1") || is_running("p2"))
     }
+
+    /// Returns whether a request is waiting for the paused `a2` and `a3`.
+    fn lacks_majority(&self) -> bool {
+        self.are(State::Paused, &["a2", "a3"]) && self.has_request()
+    }
 }
 
 /// Returns whether a request began to depend on `a2` and `a3` after `a1` had been killed.
@@ -59,51 +64,55 @@ pub fn has_crash(events: &[Event]) -> bool {
     })
 }
 
-/// Returns whether `a2` was unpaused while a client was waiting for the paused `a2` and `a3`.
+/// Returns whether a client has waited for the paused `a2` and `a3`, and `a2` was unpaused afterwards.
 pub fn has_pause(events: &[Event]) -> bool {
-    wait_until(events, is_unpause_of_a2).is_some()
+    let first_wait = (0..events.len()).find(|&index| Cluster::after(&events[..=index]).lacks_majority());
+    first_wait.is_some_and(|index| events[index..].iter().any(is_unpause_of_a2))
 }
 
-/// Returns how long a client has waited for the paused `a2` and `a3`, until it exited or `a2` was unpaused.
+/// Returns how long a client has waited for the paused `a2` and `a3`, until it ended or `a2` was unpaused.
 pub fn time_without_majority(events: &[Event]) -> Option<Duration> {
-    wait_until(events, |event| {
-        is_unpause_of_a2(event) || (event.node.starts_with('c') && event.action == Action::Exit)
-    })
+    let mut waiting_since = None;
+    for (index, event) in events.iter().enumerate() {
+        let is_waiting = Cluster::after(&events[..=index]).lacks_majority();
+        match waiting_since {
+            None if is_waiting => waiting_since = Some(event.time),
+            Some(start) if !is_waiting => return Some(event.time.saturating_sub(start)),
+            _ => {}
+        }
+    }
+    None
 }
 
 fn is_unpause_of_a2(event: &Event) -> bool {
     event.node == "a2" && event.action == Action::Unpause
 }
 
-/// Returns how long a client had been waiting for the paused `a2` and `a3` at the first such event for which `is_end`
-/// holds, or `None` if there is none.
-fn wait_until(events: &[Event], is_end: fn(&Event) -> bool) -> Option<Duration> {
-    let mut waiting_since = None;
-    for (index, event) in events.iter().enumerate() {
-        if let Some(start) = waiting_since
-            && is_end(event)
-        {
-            return Some(event.time.saturating_sub(start));
-        }
+/// Returns whether each acceptor in use was killed, and started again in the same container, after a client had started.
+pub fn has_restart(events: &[Event]) -> bool {
+    has_outage_of_each_acceptor(events, |outage| outage == [Action::Kill])
+}
 
-        let cluster = Cluster::after(&events[..=index]);
-        if cluster.are(State::Paused, &["a2", "a3"]) && cluster.has_request() {
-            waiting_since.get_or_insert(event.time);
-        } else {
-            waiting_since = None;
+/// Returns whether the container of each acceptor in use was removed, and another one started, after a client had started.
+pub fn has_replacement(events: &[Event]) -> bool {
+    has_outage_of_each_acceptor(events, |outage| outage.contains(&Action::Remove))
+}
+
+/// Returns whether each acceptor that was started before the first fault has one of these [`outages`]. They must be a
+/// majority, because no value can have been chosen otherwise.
+fn has_outage_of_each_acceptor(events: &[Event], is_wanted: fn(&[Action]) -> bool) -> bool {
+    let mut in_use = BTreeSet::new();
+    for event in events.iter().filter(|event| ACCEPTORS.contains(&event.node.as_str())) {
+        match event.action {
+            Action::Start => {
+                in_use.insert(&event.node);
+            }
+            Action::Kill | Action::Signal | Action::Remove => break,
+            Action::Pause | Action::Unpause | Action::Exit => {}
         }
     }
-    None
-}
-
-/// Returns whether each acceptor was killed, and started again in the same container, after a client had started.
-pub fn has_restart(events: &[Event]) -> bool {
-    ACCEPTORS.iter().all(|node| outages(events, node).contains(&vec![Action::Kill]))
-}
-
-/// Returns whether each acceptor's container was removed, and another one started, after a client had started.
-pub fn has_replacement(events: &[Event]) -> bool {
-    ACCEPTORS.iter().all(|node| outages(events, node).iter().any(|outage| outage.contains(&Action::Remove)))
+    let has_outage = |node: &&String| outages(events, node).iter().any(|outage| is_wanted(outage));
+    2 * in_use.len() > ACCEPTORS.len() && in_use.iter().all(has_outage)
 }
 
 /// Returns the signals and removals that precede each start of `node`. Ignores the events before the first client.

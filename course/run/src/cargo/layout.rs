@@ -101,13 +101,25 @@ impl Layout {
         self.build.canonicalize().unwrap_or_else(|_| self.build.clone())
     }
 
-    /// Returns the units that have been built in the subdirectory `profile`, in either layout.
+    /// Returns the units that have been built in the subdirectory `profile`, in either layout and for any platform.
     pub fn units(&self, profile: &str) -> Vec<Unit> {
-        let directory = self.build.join(profile);
-        let mut units = units_by_kind(&directory);
-        units.extend(units_by_package(&directory));
+        let mut platforms = entries(&self.build);
+        platforms.retain(|directory| is_platform(directory));
+        platforms.push(self.build.clone());
+
+        let mut units = Vec::new();
+        for directory in platforms.iter().map(|platform| platform.join(profile)) {
+            units.extend(units_by_kind(&directory));
+            units.extend(units_by_package(&directory));
+        }
         units
     }
+}
+
+/// Whether `directory` has the builds for a `build.target`, such as `x86_64-unknown-linux-gnu`, and is not the build
+/// directory of another workspace.
+fn is_platform(directory: &Path) -> bool {
+    file_name(directory).matches('-').count() >= 2 && !directory.join(".rustc_info.json").exists()
 }
 
 /// Reads the layout up to Cargo 1.99.
@@ -219,6 +231,24 @@ impl Unit {
 mod tests {
     use super::*;
     use crate::workspace::files;
+
+    #[test]
+    fn units_of_a_configured_target_are_found() {
+        let directory = tempfile::tempdir().unwrap();
+        let build = directory.path();
+        for file in [
+            "x86_64-unknown-linux-gnu/debug/.fingerprint/own-01/lib-own",
+            "my-other-build/.rustc_info.json",
+            "my-other-build/debug/.fingerprint/other-02/lib-other",
+            "lint/debug/.fingerprint/other-03/lib-other",
+        ] {
+            files::write(&build.join(file), "").unwrap();
+        }
+
+        let units = Layout::of(build, Some(build)).units(DEV);
+
+        assert_eq!(Vec::from_iter(units.iter().map(|unit| &unit.package)), ["own"]);
+    }
 
     #[test]
     fn dependencies_have_all_their_files_in_both_layouts() {

@@ -4,6 +4,7 @@
 //! `cp`, a test therefore keeps the paths that it has read with `env!`. And two workspaces with one build directory
 //! get each other's labs. A file that arrives with an old date, as from `unzip`, is not compiled.
 
+use super::known_sources::{FileTimes, KnownSources};
 use super::layout::{DEV, Layout, RELEASE, Unit};
 use crate::lab::{Folder, Lab, primer};
 use crate::workspace::files;
@@ -11,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
 
 /// The file in a build directory that holds its [`LastUse`].
 const LAST_USE_FILE: &str = "course-workspace.json";
@@ -26,21 +26,24 @@ struct LastUse {
 
 /// Makes Cargo rebuild the stale units of the workspace at `root`, and returns the names of their packages.
 pub fn invalidate(root: &Path, target: Option<&Path>) -> Vec<String> {
-    let layout = Layout::of(root, target);
+    invalidate_in(&Layout::of(root, target), root, target)
+}
+
+/// Like [`invalidate`], given the `layout` of the other arguments.
+pub(super) fn invalidate_in(layout: &Layout, root: &Path, target: Option<&Path>) -> Vec<String> {
     let has_labs = layout.members.values().any(|member| has_student_code(member));
-    let is_taken_over = has_labs && take_over(root, &layout);
+    let is_taken_over = has_labs && take_over(root, layout);
 
     let units: Vec<Unit> = [DEV, RELEASE].iter().flat_map(|profile| layout.units(profile)).collect();
     // The tool passes a `target` for its own copies of a workspace, whose files it dates on purpose.
-    let backdated =
-        if target.is_none() { backdated_packages(&units, root, &layout) } else { BTreeSet::new() };
+    let backdated = if target.is_none() { backdated_packages(&units, root, layout) } else { BTreeSet::new() };
 
     let mut packages = Vec::new();
     for unit in units {
         let mut is_stale = backdated.contains(&unit.package);
         if let Some(member) = layout.members.get(&unit.package) {
             let is_foreign = is_taken_over && has_student_code(member);
-            is_stale = is_stale || is_foreign || has_stale_path(&unit, member, &layout);
+            is_stale = is_stale || is_foreign || has_stale_path(&unit, member, layout);
         }
         if is_stale && unit.invalidate() {
             packages.push(unit.package);
@@ -64,6 +67,7 @@ fn backdated_packages(units: &[Unit], root: &Path, layout: &Layout) -> BTreeSet<
             .extend(files.filter(|file| !file.ends_with(".rs")).map(|file| lab.folder.path.join(file)));
     }
 
+    let mut known = KnownSources::read(&layout.build);
     let mut packages = BTreeSet::new();
     for unit in units {
         let sources = match layout.members.get(&unit.package) {
@@ -72,27 +76,29 @@ fn backdated_packages(units: &[Unit], root: &Path, layout: &Layout) -> BTreeSet<
             None if enclosing_lab.is_some() && unit.package.starts_with("lab-") => unit.sources(),
             _ => continue,
         };
-        if has_backdated_source(unit, &sources, root) {
+        if has_backdated_source(unit, &sources, root, &mut known) {
             packages.insert(unit.package.clone());
         }
     }
+    known.write();
     packages
 }
 
 /// Whether one of the `sources` of `unit` has arrived since it was compiled, although all have dates from before. After
 /// an ordinary edit, Cargo rebuilds the unit anyway.
-fn has_backdated_source(unit: &Unit, sources: &[PathBuf], root: &Path) -> bool {
+fn has_backdated_source(unit: &Unit, sources: &[PathBuf], root: &Path, known: &mut KnownSources) -> bool {
     let Some(compiled) = unit.list_of_inputs().and_then(|list| FileTimes::of(&list)) else { return false };
 
     let mut has_arrived = false;
     for source in sources {
         let source = root.join(source);
-        match FileTimes::of(&source) {
-            Some(file) if file.modified <= compiled.modified => {
-                has_arrived |= file.changed > compiled.modified
-            }
-            _ => return false,
+        let file = FileTimes::of(&source).filter(|file| file.modified <= compiled.modified);
+        let Some(file) = file else { return false };
+        if known.is_unchanged_since(&source, compiled.modified) {
+            continue;
         }
+
+        has_arrived |= file.changed > compiled.modified;
         // Moving a directory changes only its own status. A new entry, such as a swap file, sets both of its times.
         let directories = source.ancestors().skip(1).take_while(|directory| !root.starts_with(directory));
         for directory in directories.filter_map(FileTimes::of) {
@@ -100,29 +106,6 @@ fn has_backdated_source(unit: &Unit, sources: &[PathBuf], root: &Path) -> bool {
         }
     }
     has_arrived
-}
-
-/// The times of a file or directory, since 1970.
-struct FileTimes {
-    /// The modification time, which programs can set.
-    modified: Duration,
-    /// When it was last written, renamed or dated (`ctime`), which no program can set. Windows has only its creation.
-    changed: Duration,
-}
-
-impl FileTimes {
-    fn of(path: &Path) -> Option<Self> {
-        let metadata = path.metadata().ok()?;
-        #[cfg(unix)]
-        let changed = {
-            use std::os::unix::fs::MetadataExt;
-            Duration::new(metadata.ctime().try_into().ok()?, metadata.ctime_nsec().try_into().ok()?)
-        };
-        #[cfg(not(unix))]
-        let changed = metadata.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
-        let modified = metadata.modified().ok()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-        Some(FileTimes { modified, changed })
-    }
 }
 
 /// Records that `root` uses the build directory now, and returns whether another workspace has used it last.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 impl Lab {
     /// Returns the package of the lab's practical as a lab of its own, or `None` if there is no practical. Its only part
-    /// has those tests of the practical that need no other software.
+    /// has the tests that grading runs: all but those that need other software and have no points.
     pub fn practical_package(&self) -> Option<Lab> {
         let practical = self.sheet.practical.as_ref()?;
         let directory = format!("{}/", practical.package);
@@ -17,7 +17,7 @@ impl Lab {
         for file in &mut part.files {
             *file = file.strip_prefix(&directory).unwrap_or(file).to_owned();
         }
-        part.tests.retain(|test| test.needs.is_empty());
+        part.tests.retain(|test| test.needs.is_empty() || test.points > 0);
         for test in &mut part.tests {
             test.package = None;
         }

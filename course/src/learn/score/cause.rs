@@ -238,7 +238,8 @@ impl Cause {
                 files.join(", ")
             ),
             Cause::FailedBuild => format!(
-                "{lost}. No test program has started, so a failed build is the likely cause; look for a compiler error above."
+                "{lost}. No test program has started, so a failed build is the likely cause; look for a compiler error above. \
+                 The output of another runner, such as nextest, cannot be scored."
             ),
             Cause::FailedBuildWithChanges => format!(
                 "{lost}. No test program has started, so a failed build is the likely cause. The provided files that \
@@ -289,7 +290,7 @@ impl Cause {
 }
 
 fn can_submit(workspace: &Workspace, selection: &Selection) -> bool {
-    workspace.is_starter() && selection.obstacle_to_grading().is_none()
+    workspace.is_starter() && selection.can_be_submitted()
 }
 
 /// Returns a command that runs each test of `selection` in its own process, and with a time limit. That is `submit`

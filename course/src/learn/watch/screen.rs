@@ -83,7 +83,13 @@ impl Watch<'_> {
             Some(_) => "s: skip this part   ",
             None => "",
         };
-        format!("h: hint   {choice}{skip}r: rerun   q: quit   (then press Enter)\n")
+        let keys = format!("h: hint   {choice}{skip}r: rerun   q: quit");
+        let line = format!("{keys}   (then press Enter)\n");
+        if line.len() <= table::width() {
+            line
+        } else {
+            format!("{}  (+ Enter)\n", keys.replace("   ", "  "))
+        }
     }
 
     /// Saves the results of a round, and shows them.

@@ -87,8 +87,7 @@ impl Bug {
 
     /// Returns whether the patch changes the practical of `lab`, whose tests must then catch it.
     pub fn is_in_practical(&self, lab: &Lab) -> bool {
-        let mut files = self.files.iter().filter_map(|path| path.strip_prefix(&lab.file("")));
-        files.any(|file| lab.is_in_practical(file))
+        patch::is_in_practical(&self.files, lab)
     }
 
     /// Returns a key that sorts identifiers in natural order, so that `S10` follows `S9`.

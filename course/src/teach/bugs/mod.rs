@@ -90,7 +90,7 @@ struct Trial {
     millis: u64,
     /// Whether the patch is a correct variant rather than a wrong solution.
     variant: bool,
-    /// The unmet needs, if they kept every test that the header names from running. The trial is then not `ok`,
+    /// The unmet needs, if they kept every test that the header names, or a variant's test with points, from running. The trial is then not `ok`,
     /// and has no `problem`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     not_run: Vec<String>,
@@ -191,12 +191,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let (in_practical, in_parts): (Vec<&Bug>, Vec<&Bug>) =
         bugs.iter().partition(|bug| bug.is_in_practical(&lab));
-    if !variants.is_empty() {
+    if variants.iter().any(|variant| !variant.is_in_practical(&lab)) {
         copies[0].check_solution(&copies[0].all_tests())?;
     } else if !in_parts.is_empty() {
         copies[0].check_solution(&copies[0].tests_for(&in_parts))?;
     }
-    if !in_practical.is_empty() {
+    if let Some(variant) = variants.iter().find(|variant| variant.is_in_practical(&lab)) {
+        copies[0].check_solution(&copies[0].tests_for_variant(variant))?;
+    } else if !in_practical.is_empty() {
         copies[0].check_solution(&copies[0].tests_for(&in_practical))?;
     }
 
@@ -321,6 +323,16 @@ impl ScratchCopy<'_> {
         }
     }
 
+    /// Selects all tests of the practical if `variant` changes that, and otherwise all of the lab.
+    fn tests_for_variant(&self, variant: &Variant) -> TestRun<'_> {
+        match &self.practical {
+            Some(lab) if variant.is_in_practical(lab) => {
+                TestRun { lab, tests: lab.graded().map(|test| &*test.name).collect(), ..self.all_tests() }
+            }
+            _ => self.all_tests(),
+        }
+    }
+
     /// Selects the tests to run against `bugs`, of which either all or none are in the practical.
     fn tests_for(&self, bugs: &[&Bug]) -> TestRun<'_> {
         let lab = match &self.practical {
@@ -378,9 +390,19 @@ impl ScratchCopy<'_> {
         })
     }
 
-    fn try_variant(&self, Variant { id, title, path, .. }: &Variant) -> Result<Trial> {
+    fn try_variant(&self, variant: &Variant) -> Result<Trial> {
+        let Variant { id, title, path, .. } = variant;
         let trial = Trial { bug: id.clone(), title: title.clone(), variant: true, ..Trial::default() };
-        self.try_patch(trial, path, &self.all_tests(), |tests, _| {
+        let test_run = self.tests_for_variant(variant);
+        self.try_patch(trial, path, &test_run, |tests, trial| {
+            let mut unmet = BTreeSet::new();
+            for (test, result) in test_run.selected().zip(tests) {
+                if needs::is_required(test_run.lab, test) {
+                    unmet.extend(result.verdict.unmet_needs().iter().cloned());
+                }
+            }
+            trial.not_run = unmet.into_iter().collect();
+
             let failing = failures(tests, self.limit);
             if failing.is_empty() {
                 return None;

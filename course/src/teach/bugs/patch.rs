@@ -4,6 +4,7 @@
 use crate::teach::starter::regions::SyntaxError;
 use crate::tree;
 use anyhow::{Context, Result, bail, ensure};
+use course_run::lab::Lab;
 use course_run::workspace::files;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -144,4 +145,10 @@ pub fn apply(path: &Path, root: &Path, dry_run: bool) -> Result<()> {
         git.output().context("cannot run `git`, which is needed to apply patches; next: install git")?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
     Ok(())
+}
+
+/// Returns whether one of the `changed` files, which are relative to the workspace, is in the practical of `lab`.
+pub fn is_in_practical(changed: &[String], lab: &Lab) -> bool {
+    let mut files = changed.iter().filter_map(|path| path.strip_prefix(&lab.file("")));
+    files.any(|file| lab.is_in_practical(file))
 }

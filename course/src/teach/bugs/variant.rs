@@ -34,6 +34,11 @@ impl Variant {
         Ok(Variant { id, title, files: patch::changed_files(text), path: path.to_owned() })
     }
 
+    /// Returns whether the patch changes the practical of `lab`, whose tests must then accept it.
+    pub fn is_in_practical(&self, lab: &Lab) -> bool {
+        patch::is_in_practical(&self.files, lab)
+    }
+
     /// Returns the files of the reference `solution` of `lab` as the variant has them, with the files that it adds.
     pub fn applied_to(&self, mut solution: Files, lab: &Lab, workspace: &Workspace) -> Result<Files> {
         let patched = patch::patched(&self.path, &self.files, &workspace.root)?;

@@ -155,9 +155,13 @@ fn check_bug(file: &mut Checked, lab: &Lab, bug: &Bug) {
 /// Checks that a variant changes only the files of the reference solution.
 fn check_variant(file: &mut Checked, lab: &Lab, variant: &Variant) {
     let diff = file.line(|line| line.starts_with("diff --git"));
-    let solution: Vec<String> = whole_file::solution_files(lab).iter().map(|file| lab.file(file)).collect();
+    // A lab and its practical have separate tests, so a variant belongs to one of them.
+    let practical = if variant.is_in_practical(lab) { lab.practical_package() } else { None };
+    let package = practical.as_ref().unwrap_or(lab);
+    let solution: Vec<String> =
+        whole_file::solution_files(package).iter().map(|file| package.file(file)).collect();
     for changed in variant.files.iter().filter(|changed| !solution.contains(changed)) {
-        let expected = "changes only to the files in `student_files`";
+        let expected = "changes only to the files in `student_files`, or only to those of the practical";
         file.at_line(diff, &format!("a change to {changed}"), expected, "remove this change from the diff");
     }
 }

@@ -44,11 +44,11 @@ pub struct Args {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_SLOTS)))]
     pub(super) jobs: Option<u32>,
     /// The CPU time limit for each test [default: 20 times the reference solution's, as in
-    /// `cargo course test`]
+    /// `cargo course test`; with --no-sandbox, 180 of own time]
     #[arg(long, visible_alias = "timeout", value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     pub(super) limit: Option<u64>,
     /// The time limit for all tests of one submission [default: 20 times the reference solution's, at least
-    /// 120]
+    /// 120; with --no-sandbox, 900]
     #[arg(long, value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     pub(super) total: Option<u64>,
     /// The memory limit for each test
@@ -58,6 +58,10 @@ pub struct Args {
     /// DIR
     #[arg(long, value_name = "DIR", num_args = 0..=1, require_equals = true, default_missing_value = "/var/lib/course-grade")]
     pub(super) in_container: Option<PathBuf>,
+    /// Grade a practical that needs Docker, one student at a time; each submission gets full control of this machine, so
+    /// use a disposable one
+    #[arg(long, conflicts_with_all = ["package", "in_container"])]
+    pub(super) no_sandbox: bool,
 }
 
 impl Args {

@@ -1,15 +1,14 @@
 //! Grades the submissions of one run in parallel, and reuses the stored results that are still valid.
 
 use super::download::upload::Upload;
-use super::execution::grader::Grader;
-use super::execution::slot::Slot;
+use super::execution::worker::Worker;
 use super::gradebook::Gradebook;
 use super::isolation::fault;
 use super::reuse::{self, doubt_digest};
 use super::scores::not_graded::NotGraded;
 use super::scores::score::SubmissionScore;
 use super::scores::standard::Standard;
-use super::scores::timestamp;
+use super::scores::{timestamp, unscored};
 use super::submission::submissions::{self, Submission};
 use super::write;
 use crate::teach::grade::export;
@@ -27,8 +26,6 @@ const MAX_EXPORTS: usize = 10;
 
 /// The submissions of a class, and the settings for grading them.
 pub struct Batch<'a> {
-    /// Compiles and tests one submission.
-    pub grader: &'a Grader<'a>,
     /// One upload per student.
     pub class_uploads: &'a [Upload],
     /// The parts that are graded.
@@ -58,19 +55,18 @@ struct Progress<'a> {
 }
 
 impl Batch<'_> {
-    /// Grades the submissions on `jobs` threads. A submission that the machine fails to grade does not stop the others.
+    /// Grades the submissions on one thread per worker. A submission that the machine fails to grade does not stop the others.
     ///
     /// Each result is stored at once in its student's directory, so an interrupted run loses nothing. The files of the
     /// class may lack the latest results, until the caller or the next run rewrites them.
-    pub fn grade<'b>(&self, base: &Path, jobs: u32, book: Gradebook<'b>) -> Result<Gradebook<'b>> {
-        let slots = (0..jobs)
-            .map(|number| Slot::new(base, number, self.grader.isolation))
-            .collect::<Result<Vec<_>>>()?;
-
+    pub fn grade<'b>(&self, workers: &[Worker], book: Gradebook<'b>) -> Result<Gradebook<'b>> {
         let progress = Mutex::new(Progress { book, done: 0, unexported: 0 });
-        running::parallel_map(&slots, self.class_uploads, |slot, upload| {
+        running::parallel_map(workers, self.class_uploads, |worker, upload| {
             let earlier = write::stored_score(self.out, &upload.student);
-            let graded = fault::with_retries(&upload.student, || self.grade_one(upload, slot));
+            let graded = match worker {
+                Worker::Unavailable(_) => self.grade_one(upload, worker),
+                _ => fault::with_retries(&upload.student, || self.grade_one(upload, worker)),
+            };
             let Progress { book, done, unexported } =
                 &mut *progress.lock().expect("a grading thread panicked");
             *done += 1;
@@ -107,7 +103,7 @@ impl Batch<'_> {
                     let record = NotGraded::new(upload, self.selection, fault::reason(&error));
                     warn(format_args!("{:>12} {}: {} {count}", "Not graded", upload.student, record.reason));
                     // On a full disk, the files of a submission that failed could prevent writing the results.
-                    slot.clear()?;
+                    worker.clear()?;
                     let folder = write::student_dir(self.out, &upload.student);
                     write::remove_reports(&folder)?;
                     write::not_graded(&folder, &record)?;
@@ -126,7 +122,7 @@ impl Batch<'_> {
 
     /// Grades one submission unless a stored result is still valid. Returns the score, and whether it was
     /// reused. Every error is a fault of the machine.
-    fn grade_one(&self, upload: &Upload, slot: &Slot) -> Result<(SubmissionScore, bool)> {
+    fn grade_one(&self, upload: &Upload, worker: &Worker) -> Result<(SubmissionScore, bool)> {
         let name = upload.student.as_str();
         let (mut submission, design) = submissions::read_for_grading(upload, self.selection, self.given)?;
         submission.note_missing_files(self.selection);
@@ -148,7 +144,8 @@ impl Batch<'_> {
                 standard: Some(self.standard.clone()),
                 first_seed: self.first_seed,
                 account: upload.account.clone(),
-                ..self.grader.grade(&submission, slot)?
+                unscored_tasks: unscored::tasks(&self.selection.lab, &submission.files)?,
+                ..worker.grade(&submission)?
             },
         };
         if !is_cached {

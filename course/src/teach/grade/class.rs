@@ -9,6 +9,7 @@ use super::download::archive;
 use crate::teach::bugs::bug::{self, Bug};
 use crate::teach::starter::{self, regions, whole_file};
 use crate::tree::{self, Tree};
+use crate::workspace::selection::Selection;
 use crate::workspace::solved::Solved;
 use anyhow::{Context, Result, bail};
 use course_run::lab::{self, Lab, StarterResult};
@@ -79,6 +80,12 @@ const HOSTILE: [(&str, &str); 9] = [
 
 /// Writes the submissions, alternating between directories, zip files and tarballs, and `expected.csv`.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
+    if Selection::parse_with_practical(workspace, &args.lab)?.is_practical() {
+        bail!(
+            "`class` does not take a practical; next: name a lab, or grade an archive from `submit {}`",
+            args.lab
+        );
+    }
     let lab = lab::find(workspace, &args.lab)?;
     if fs::read_dir(&args.out).is_ok_and(|mut entries| entries.next().is_some()) {
         bail!("{} is not empty; next: choose a new or empty directory", args.out.display());

@@ -32,6 +32,7 @@ pub(crate) mod scores;
 pub(crate) mod submission;
 mod write;
 
+use crate::scoring::needs;
 use crate::tree::Tree;
 use crate::workspace::selection::Selection;
 use anyhow::{Context, Result, bail};
@@ -45,6 +46,9 @@ use download::identify::KnownClass;
 use download::upload::{self, Upload, UploadedFile};
 use download::uploads;
 use execution::setup::{self, Setup, Starters};
+use execution::slot::Slot;
+use execution::unsandboxed::{self, Unsandboxed};
+use execution::worker::Worker;
 use execution::{plan, seeds, time_limits};
 use gradebook::{Gradebook, replaced, titles};
 use hashing::digest;
@@ -109,6 +113,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
+    if let Some(lab) = &args.lab {
+        ensure_right_isolation(args, &Selection::parse_for_grading(workspace, lab)?)?;
+    }
     let earlier = match requested_selection(args, workspace)? {
         Some(selection) => replaced::locate(&args.out, &selection),
         None => args.out.clone(),
@@ -116,6 +123,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let known = known_class(workspace)?.with_students(&earlier, roster.as_ref());
     let mut download = uploads::all(submissions, &known)?;
     let selection = choose_selection(args, workspace, &download.uploads)?;
+    ensure_right_isolation(args, &selection)?;
     let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
     let standard = Standard::current(workspace, &selection, args, first_seed)?;
     let mut book = open_gradebook(
@@ -139,43 +147,87 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let batch_digest = digest(&(&setup_digest, &standard));
 
     // A machine without a sandbox must not mark uploads, because it could never grade them.
-    Isolation::find(args.in_container.is_some())?;
+    if !args.no_sandbox {
+        Isolation::find(args.in_container.is_some())?;
+    }
 
     // This precedes the build, which can take minutes, and can fail or be interrupted.
     let changed = reuse::changed_uploads(&book, &starters.given, &batch_digest);
     running::without_interruption(|| mark_as_not_graded(&changed, &mut book, &args.out))?;
 
-    let setup =
-        Setup::new(workspace, &selection.lab, starters, args.in_container.as_deref(), &args.private_paths())?;
-    let mut grader = setup.grader(&selection.lab, args.memory, first_seed);
-    setup.warm_up(&grader)?;
-    let solution = reference::solution(&grader, &setup.base, &setup_digest)?;
-    time_limits::set(&mut grader, &solution, args);
-
     let class_uploads = book.uploads.clone();
+    let given = starters.given.clone();
     let batch = Batch {
-        grader: &grader,
         class_uploads: &class_uploads,
         selection: &selection,
-        given: &setup.starters.given,
+        given: &given,
         first_seed,
         standard: &standard,
         commit: workspace.commit_variable().map(|(_, commit)| commit),
         out: &args.out,
         setup_digest: &batch_digest,
     };
-    let mut book = batch.grade(&setup.base, args.jobs(), book)?;
+    let lab = &selection.lab;
+    let (mut book, method) = if let Some(reason) = missing_software(&selection)? {
+        (batch.grade(&[Worker::Unavailable(reason)], book)?, "without running any test".to_owned())
+    } else if args.no_sandbox {
+        let worker = Worker::Unsandboxed(Unsandboxed::new(workspace, lab, &given, args)?);
+        (batch.grade(&[worker], book)?, "one at a time, without a sandbox".to_owned())
+    } else {
+        let setup =
+            Setup::new(workspace, lab, starters, args.in_container.as_deref(), &args.private_paths())?;
+        let mut grader = setup.grader(lab, args.memory, first_seed);
+        setup.warm_up(&grader)?;
+        let solution = reference::solution(&grader, &setup.base, &setup_digest)?;
+        time_limits::set(&mut grader, &solution, args);
+
+        let mut workers = Vec::new();
+        for number in 0..args.jobs() {
+            workers.push(Worker::Sandboxed(&grader, Slot::new(&setup.base, number, grader.isolation)?));
+        }
+        (
+            batch.grade(&workers, book)?,
+            format!("each test isolated by {}", describe_isolation(grader.isolation)),
+        )
+    };
     book.accept(&accepted)?;
     export::class(&args.out, &book, &book.rows())?;
 
     let summary = format!(
-        "{} of lab {} graded in {}, each test isolated by {}",
+        "{} of lab {} graded in {}, {method}",
         show::count(book.graded_uploads(), "submission"),
         selection.argument(),
         limits::format_duration(clock.elapsed()),
-        describe_isolation(grader.isolation),
     );
     finish(&args.out, &book, &summary)
+}
+
+/// Fails unless `--no-sandbox` is given exactly if submissions are graded whose tests cannot run in the sandbox.
+fn ensure_right_isolation(args: &Args, selection: &Selection) -> Result<()> {
+    let name = selection.argument();
+    match unsandboxed::need_outside_sandbox(&selection.lab) {
+        Some(need) if !args.no_sandbox && args.submissions.is_some() => bail!(
+            "the tests of {name} need {need}, which the sandbox cannot contain. Without the sandbox, a submission gets full control of the machine; \
+             next: on a disposable machine, repeat this command with --no-sandbox"
+        ),
+        None if args.no_sandbox => {
+            bail!(
+                "--no-sandbox is refused for {name}, because its tests run in the sandbox; next: omit --no-sandbox"
+            )
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Checks the software that the tests of a practical need. If some is missing, prints how to get it, and returns why no
+/// submission can be graded.
+fn missing_software(selection: &Selection) -> Result<Option<String>> {
+    if !selection.is_practical() {
+        return Ok(None);
+    }
+    let Err(unmet) = needs::provide(&Lab::load(selection.lab.folder.of_lab())?) else { return Ok(None) };
+    warn(unmet.advice.trim_end());
+    Ok(Some(unmet.to_string()))
 }
 
 /// Makes the first change of a run: marks the `changed` uploads, and takes their old scores out of the class's files.
@@ -272,6 +324,7 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
         bail!("{out} holds the results of lab {last}, not {stored}; next: omit --lab");
     }
     let selection = Selection::parse_for_grading(workspace, &stored)?;
+    ensure_right_isolation(args, &selection)?;
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
     let standard = Standard::current(workspace, &selection, args, None)?;

@@ -9,14 +9,11 @@ use super::scores::score::SubmissionScore;
 use super::submission::submissions::Submission;
 use super::write;
 use crate::teach::starter::whole_file;
-use crate::tree;
 use crate::workspace::selection::Selection;
 use anyhow::{Context, Result, bail};
-use course_run::lab::Lab;
 use course_run::workspace::files;
 use serde::{Deserialize, Serialize};
 use simnet::text::warn;
-use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The stored score of the reference solution.
@@ -27,22 +24,12 @@ struct Cached {
     memory_mb: u64,
 }
 
-/// Returns the reference solution's version of the student files.
-pub fn solved_files(lab: &Lab) -> Result<BTreeMap<String, Vec<u8>>> {
-    let mut solved = BTreeMap::new();
-    for file in whole_file::solution_files(lab) {
-        let bytes = tree::read_file(&lab.folder.path.join(&file))?.bytes;
-        solved.insert(file, bytes);
-    }
-    Ok(solved)
-}
-
 /// Grades the reference solution, or loads its cached score. Fails unless it earns full points with these
 /// seeds and this sandbox.
 pub fn solution(grader: &Grader, base: &Path, setup_digest: &str) -> Result<SubmissionScore> {
     let path = base.join("solution.json");
-    let files = solved_files(grader.lab)?;
-    let digest = digest(&(setup_digest, &files));
+    let files = whole_file::solved_files(grader.lab)?;
+    let digest = digest(&(setup_digest, &files, &grader.plan.flatc));
     if let Some(cached) = files::read_json::<Cached>(&path)
         && cached.score.digest == digest
         && cached.memory_mb <= grader.limits.memory_mb

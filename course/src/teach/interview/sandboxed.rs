@@ -12,7 +12,6 @@ use crate::scoring::times::{self, Allowance};
 use crate::teach::exam;
 use crate::teach::generated::mutant::Mutant;
 use crate::teach::generated::switch;
-use crate::teach::grade::execution::compile::Compiler;
 use crate::teach::grade::execution::grader::{Grader, System};
 use crate::teach::grade::execution::seeds;
 use crate::teach::grade::execution::slot::{self, Slot};
@@ -76,10 +75,7 @@ impl Compile for Checker<'_> {
 
 /// Compiles `sources`, and returns the errors in them.
 fn compile(grader: &Grader, slot: &Slot, sources: &Tree, only_check: bool) -> Result<Vec<CompileError>> {
-    fault::with_retries("the build", || {
-        slot.prepare(sources, grader.lab)?;
-        Compiler { plan: grader.plan, slot }.build(only_check)
-    })
+    fault::with_retries("the build", || grader.compile(sources, slot, only_check))
 }
 
 /// The graded tests of one submission, compiled with some of its mutants.

@@ -8,12 +8,12 @@ mod pairs;
 
 use crate::teach::bugs::variant;
 use crate::teach::grade::download::uploads;
-use crate::teach::grade::reference::solved_files;
 use crate::teach::grade::submission::submissions::{self, Submission};
 use crate::teach::grade::{choose_lab, known_class};
+use crate::teach::starter::whole_file::solved_files;
 use crate::teach::starter::{self, unfinished, whole_file};
 use crate::workspace::paths::Paths;
-use crate::workspace::selection;
+use crate::workspace::selection::{self, Selection};
 use crate::workspace::solved::Solved;
 use anyhow::Result;
 use course_run::lab::{Lab, Part};
@@ -35,8 +35,8 @@ If your class is on one of them, give --lab only the assigned parts.";
 pub struct Args {
     /// A download from Canvas or Moodle, or a directory with one subdirectory, .zip or .tar.gz per student
     submissions: PathBuf,
-    /// The lab (`7`, `07-paxos` or `paxos`), or its assigned parts (`07:d-e`) if you handed out the others solved;
-    /// required if the submissions contain several labs
+    /// The lab (`7`, `07-paxos` or `paxos`), or its assigned parts (`07:d-e`) if you handed out the others solved,
+    /// or its practical (`07:practical`); required for a practical, and if the submissions contain several labs
     #[arg(long, value_name = "LAB[:PARTS]")]
     lab: Option<String>,
     /// Report only pairs that share at least this percentage of the smaller submission's own code
@@ -50,9 +50,12 @@ pub struct Args {
 /// Compares all submissions with each other, with the reference solution and with its variants, and prints the similar pairs.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let download = uploads::all(&args.submissions, &known_class(workspace)?)?;
-    let selection = choose_lab(workspace, args.lab.as_deref(), &download.uploads)?;
+    let selection = match &args.lab {
+        Some(name) => Selection::parse_for_grading(workspace, name)?,
+        None => choose_lab(workspace, None, &download.uploads)?,
+    };
     let lab = &selection.lab;
-    let (_, starter) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &Solved::new())?;
+    let (_, starter) = starter::derive(workspace, &[lab.folder.of_lab()], &Solved::new())?;
 
     // A student may have received the parts that are not selected either solved or unsolved.
     let handed_out = whole_file::handed_out(&selection, &starter)?;
@@ -83,7 +86,11 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     let solution = fingerprints::of_submission(&solved_files(lab)?, &provided);
     let mut variants = Class::new();
-    for variant in variant::all(&lab.folder.path)? {
+    let whole_lab = Lab::load(lab.folder.of_lab())?;
+    for variant in variant::all(&whole_lab.folder.path)? {
+        if variant.is_in_practical(&whole_lab) != selection.is_practical() {
+            continue;
+        }
         let name = format!("(variant {})", variant.id);
         match variant.applied_to(solved_files(lab)?, lab, workspace) {
             Ok(files) => {

@@ -31,7 +31,7 @@ use crate::workspace::{COMMIT_FILE, given, tasks};
 use anyhow::{Result, bail};
 use course_run::cargo::layout::Layout;
 use course_run::cargo::stale;
-use course_run::lab::{self, Folder, Lab, primer};
+use course_run::lab::{self, Folder, Lab, Practical, primer};
 use course_run::show;
 use course_run::workspace::Workspace;
 use prerequisites::Graph;
@@ -66,7 +66,7 @@ pub struct Args {
     /// (repeatable)
     #[arg(long, value_name = "LAB[:PARTS]")]
     solved: Vec<String>,
-    /// Copy the student's files from this workspace into the starter, for grading; missing files keep their
+    /// Copy the student's files, including those of a practical, from this workspace into the starter; missing files keep their
     /// `todo!()`s
     #[arg(long, value_name = "DIR", requires = "lab")]
     submission: Option<PathBuf>,
@@ -142,7 +142,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     } else if args.lab.is_empty() {
         lab::all(workspace)?.into_iter().map(|lab| lab.folder).collect()
     } else {
-        args.lab.iter().map(|spec| lab::find_folder(workspace, spec)).collect::<Result<_>>()?
+        args.lab.iter().map(|spec| find_lab(workspace, spec)).collect::<Result<_>>()?
     };
     if requested.is_empty() {
         bail!(
@@ -180,7 +180,16 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             "\nThese commands run the student's code without a sandbox; `cargo course grade` has one.\n",
         );
     }
+    show::out(&crate::update::ignored::warning(&args.out, &tree));
     Ok(0)
+}
+
+/// Finds the directory of the lab that `--lab` names. A practical stands for its lab, because a starter has both.
+fn find_lab(workspace: &Workspace, spec: &str) -> Result<Folder> {
+    match spec.split_once(':') {
+        Some((_, Practical::ID)) => Ok(Selection::parse_with_practical(workspace, spec)?.lab.folder),
+        _ => lab::find_folder(workspace, spec),
+    }
 }
 
 /// Copies the workspace's build of the framework to where Cargo will build `starter`.
@@ -599,7 +608,7 @@ fn placeholders(lab: &Lab, solved: &Solved) -> BTreeMap<String, String> {
 }
 
 /// Returns the files, relative to the lab, that may be the root of a crate with tasks of `practical`.
-fn crate_roots_of(practical: &lab::Practical) -> Vec<String> {
+fn crate_roots_of(practical: &Practical) -> Vec<String> {
     let package = Path::new(&practical.package);
     let mut roots =
         vec![format!("{}/src/lib.rs", practical.package), format!("{}/src/main.rs", practical.package)];
@@ -619,19 +628,21 @@ fn apply_submission(
     requested: &[Folder],
     tree: &mut Tree,
 ) -> Result<Vec<String>> {
+    let mut submitted = BTreeSet::new();
     let mut missing = Vec::new();
     for lab in labs.iter().filter(|lab| requested.contains(&lab.folder)) {
         let name = &lab.folder.name;
         if !folder.join(name).is_dir() {
             bail!("{} has no directory {name}; expected a student's workspace", folder.display());
         }
-        let files = super::grade::accepted_files(folder, lab, tree);
-        let not_submitted = lab.sheet.student_files.iter().filter(|file| !files.contains_key(*file));
-        missing.extend(not_submitted.map(|file| format!("{name}/{file}")));
-        for (file, bytes) in files {
-            let executable = external::contains(lab, &file);
-            tree.insert(format!("{name}/{file}"), tree::File { bytes, executable });
+        for package in [lab.clone()].into_iter().chain(lab.practical_package()) {
+            for (file, bytes) in super::grade::accepted_files(folder, &package, tree) {
+                let executable = external::contains(&package, &file);
+                submitted.insert(package.file(&file));
+                tree.insert(package.file(&file), tree::File { bytes, executable });
+            }
         }
+        missing.extend(lab.with_practical().student_paths().filter(|path| !submitted.contains(path)));
     }
     Ok(missing)
 }

@@ -101,6 +101,7 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
         _ => "git diff --stat".to_owned(),
     };
     show::out(&format!("{page}\nnext:\n  cd {}\n  {next}\n", quoted(out)));
+    show::out(&update::ignored::warning(out, &new.files));
     Ok(0)
 }
 

@@ -55,8 +55,22 @@ pub fn solution_files(lab: &Lab) -> Vec<String> {
     lab.sheet.student_files.iter().cloned().chain(omitted).collect()
 }
 
+/// Returns the reference solution's version of the [`solution_files`].
+pub fn solved_files(lab: &Lab) -> Result<BTreeMap<String, Vec<u8>>> {
+    let mut solved = BTreeMap::new();
+    for file in solution_files(lab) {
+        let bytes = tree::read_file(&lab.folder.path.join(&file))?.bytes;
+        solved.insert(file, bytes);
+    }
+    Ok(solved)
+}
+
 /// Returns the stub that replaces `file` in a starter.
 pub fn stub(lab: &Lab, file: &str) -> Result<String> {
+    // The stubs of a practical are among those of its lab.
+    if let Some((_, package)) = lab.folder.name.split_once('/') {
+        return stub(&Lab::load(lab.folder.of_lab())?, &format!("{package}/{file}"));
+    }
     let path = format!("{STUB_DIR}/{file}");
     lab.read(&path).with_context(|| {
         format!("{} is a whole-file task, but its stub {} is missing", lab.file(file), lab.file(&path))

@@ -6,12 +6,12 @@ use std::fs::{self, File};
 use std::process::Command;
 
 const SHEET: &str = "01-counter/lab.toml";
-const TESTS_FILE: &str = "01-counter/tool/tests/counts.rs";
+pub(super) const TESTS_FILE: &str = "01-counter/tool/tests/counts.rs";
 const PIPE: &str = "cargo test --no-fail-fast --manifest-path 01-counter/tool/Cargo.toml -- --include-ignored \
                     | cargo course score 01:practical";
 
 /// Returns a course whose practical has 5 points for its test without needs, and `points_with_need` for the other.
-fn course(points_with_need: u32) -> Fixture {
+pub(super) fn course(points_with_need: u32) -> Fixture {
     let course = course_with_practical();
     course.replace(SHEET, "proves = \"A count is doubled", "points = 5\nproves = \"A count is doubled");
     course.replace(SHEET, "needs = [\"tool\"]", &format!("needs = [\"tool\"]\npoints = {points_with_need}"));
@@ -96,17 +96,65 @@ fn check_of_a_need_is_quoted() {
 }
 
 #[test]
-fn practical_that_the_sandbox_cannot_run_is_refused_with_the_pipe() {
-    let with_need = course(3);
-    let with_build_script = course(0);
-    with_build_script.write("01-counter/tool/build.rs", "fn main() {}\n");
+fn changed_schema_gets_a_warning_and_is_restored() {
+    let course = course(0);
+    let old_schema = "01-counter/tool/schema/old.fbs";
+    course.write(old_schema, "table Count {}\n");
+    course.replace(TESTS_FILE, "assert_eq!", "let _ = include_str!(\"../schema/old.fbs\");\n    assert_eq!");
+    let starter = course.starter();
+    starter.write(old_schema, "table Count { doubled: ulong; }\n");
 
-    for course in [with_need, with_build_script] {
-        course.starter().course(&["submit", "01:practical"]).expect_usage_error(&[PIPE]);
-        course
-            .course(&["grade", "class", "--lab", "01:practical", "--out", "results"])
-            .expect_usage_error(&[PIPE]);
+    expect_both(&starter, 1, &["grading discards these changes", old_schema]);
+
+    starter.course(&["test", "01", "--part", "practical", "--given"]).expect(1, &[]);
+    assert_eq!(starter.read(old_schema), "table Count {}\n");
+}
+
+#[test]
+fn finished_practical_shows_its_points_and_leads_to_no_solved_part() {
+    let course = course(3);
+    let starter = Fixture::empty();
+    course.course(&["starter", starter.root().to_str().unwrap(), "--solved", "01"]).expect(0, &[]);
+    starter.write(CODE_FILE, &course.read(CODE_FILE));
+    starter.write(SCHEMA_FILE, &course.read(SCHEMA_FILE));
+
+    starter.course(&["test", "01", "--part", "practical"]).expect(3, &[]);
+    starter.course(&["labs"]).expect(0, &["5 of 8 points; 1 test not run"]);
+
+    starter.write(INSTALLED, "");
+    for command in [&["test", "01", "--part", "practical"][..], &["next"], &["next", "01"]] {
+        let output = starter.course(command);
+        assert!(!output.expect(0, &[]).stdout.contains("Part A"), "{}", output.stdout);
     }
+}
+
+#[test]
+fn starter_takes_the_practical_of_a_submission() {
+    let course = course(3);
+    let student = course.starter();
+    student.replace(CODE_FILE, TODO, "count + count");
+    student.write(SCHEMA_FILE, "table Mine {}\n");
+
+    for lab in ["01", "01:practical"] {
+        let copy = Fixture::empty();
+        let [out, submission] = [&copy, &student].map(|directory| directory.root().to_str().unwrap());
+        course.course(&["starter", out, "--lab", lab, "--submission", submission]).expect(0, &[]);
+
+        assert!(copy.read(CODE_FILE).contains("count + count"));
+        assert_eq!(copy.read(SCHEMA_FILE), "table Mine {}\n");
+    }
+}
+
+#[test]
+fn similar_compares_practicals() {
+    let course = course(3);
+    // Any long text of Rust is enough.
+    let code = include_str!("points.rs");
+    for student in ["anna", "ben"] {
+        course.write(&format!("class/{student}/{CODE_FILE}"), code);
+    }
+
+    course.course(&["similar", "class", "--lab", "01:practical"]).expect(0, &["anna", "ben", "100 %"]);
 }
 
 #[test]
@@ -117,11 +165,14 @@ fn other_commands_refuse_a_practical() {
     course
         .course(&["grade", "--package", "github", "--lab", "01:practical", "--out", "package"])
         .expect_usage_error(&refusal);
+    course
+        .course(&["class", "class", "--lab", "01:practical"])
+        .expect_usage_error(&["does not take a practical"]);
     course.starter().course(&["autograde", "01:practical"]).expect_usage_error(&refusal);
 }
 
 /// Saves the archive of `submit selection` as `student`'s upload in the course's `class/`, and returns the output.
-fn submit(course: &Fixture, starter: &Fixture, selection: &str, student: &str) -> CommandOutput {
+pub(super) fn submit(course: &Fixture, starter: &Fixture, selection: &str, student: &str) -> CommandOutput {
     let output = starter.course(&["submit", selection]);
     let name = if selection == "01" { "01-counter.zip" } else { "01-counter-practical.zip" };
     let directory = course.path(&format!("class/{student}"));
@@ -156,6 +207,8 @@ fn submit_and_grade_agree_and_keep_the_lab_apart() {
         grades.contains("both,01-counter/tool,5,5") && grades.contains("cheater,01-counter/tool,0,5"),
         "{grades}"
     );
+    assert!(grades.contains("not written, and without points: Practical: add a field"), "{grades}");
+    assert!(course.read("results/students/both/index.html").contains("Tasks without points"));
 
     fs::remove_dir_all(course.path("class/cheater")).unwrap();
     grade(&[]).expect(0, &["of lab 01 graded"]);

@@ -138,7 +138,7 @@ fn has_competing_code(entries: &[Entry]) -> bool {
     let mut owners: BTreeMap<String, &str> = BTreeMap::new();
     for Entry { path, name } in entries {
         let files = vec![UploadedFile { path: path.to_path_buf(), name: name.original.clone(), attempt: 0 }];
-        let sources = sources::read(&Upload { student: String::new(), account: None, files }).sources;
+        let sources = sources::read(&Upload { student: String::new(), account: None, files }, &[]).sources;
         let is_loose_file = path.is_file() && !archive::is_archive(&name.original);
         if is_loose_file {
             continue;

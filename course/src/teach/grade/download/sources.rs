@@ -122,11 +122,14 @@ pub struct Contents {
     pub machine_fault: Option<String>,
     /// The design documents. Among those that were submitted together, a newer one comes first.
     pub documents: Vec<Document>,
+    /// The paths in the lab of the student files, some of which may not be Rust.
+    student_files: Vec<String>,
 }
 
-/// Reads everything in `upload`. A file that cannot be read does not hide the others.
-pub fn read(upload: &Upload) -> Contents {
-    let mut contents = Contents::default();
+/// Reads everything in `upload`, for a lab with these `student_files`. A file that cannot be read does not hide the
+/// others.
+pub fn read(upload: &Upload, student_files: &[String]) -> Contents {
+    let mut contents = Contents { student_files: student_files.to_vec(), ..Contents::default() };
     for files in upload.files.chunk_by(|one, other| one.attempt == other.attempt) {
         let mut single_files = Found::default();
         // Of two files with the same name, the first one is kept, so start with the newest.
@@ -159,7 +162,7 @@ impl Contents {
                 continue;
             }
 
-            let read = archive::read_inner(&outer.found, &is_wanted);
+            let read = archive::read_inner(&outer.found, &|path| is_wanted(path, &self.student_files));
             let inner = outer.found.inner_archive.take().unwrap_or_default();
             let name = format!("{}/{inner}", outer.name);
             let attempt = outer.attempt;
@@ -227,16 +230,18 @@ impl Contents {
         } else if !metadata.is_file() {
             single_files.note_skipped_link(name);
         } else if archive::is_archive(name) {
-            self.push(name, Kind::Archive, archive::read(path, &is_wanted)?, *attempt, Some(Age::of(file)));
+            let found = archive::read(path, &|path| is_wanted(path, &self.student_files))?;
+            self.push(name, Kind::Archive, found, *attempt, Some(Age::of(file)));
         } else if let Some(extension) = archive::unsupported_extension(name) {
             self.push_error(
                 file,
                 format!("{} is a {extension} archive, which is not supported", name_of(path)),
             );
-        } else if name.ends_with(".rs") || design::is_document(name) {
+        } else if is_source(name, &self.student_files) || design::is_document(name) {
             let reader = File::open(path)?;
             single_files.take(name.clone(), reader.metadata()?.len(), reader)?;
-        } else if archive::read(path, &is_wanted).is_ok_and(|found| !found.files.is_empty()) {
+        } else if archive::read(path, &|path| is_wanted(path, &[])).is_ok_and(|found| !found.files.is_empty())
+        {
             self.push_error(
                 file,
                 format!("{name} is an archive, but its name does not end in .zip or .tar.gz"),
@@ -255,12 +260,13 @@ impl Contents {
     }
 
     fn add_directory(&mut self, folder: &UploadedFile, single_files: &mut Found) -> Result<()> {
-        let mut walk = Walk::default();
+        let mut walk = Walk { student_files: self.student_files.clone(), ..Walk::default() };
         walk.folder(&folder.path, "", 0)?;
         // Next to source directories, files such as `Cargo.toml` are expected and not worth a remark.
         if !walk.found.files.is_empty() {
-            walk.top_level
-                .retain(|path| name_of(path).ends_with(".rs") || design::is_document(&name_of(path)));
+            walk.top_level.retain(|path| {
+                is_source(&name_of(path), &self.student_files) || design::is_document(&name_of(path))
+            });
         }
         self.push(&folder.name, Kind::Directory, walk.found, folder.attempt, None);
 
@@ -279,9 +285,14 @@ impl Contents {
     }
 }
 
-/// Whether `path` may be a student's work: a Rust file that is not a test or a part of the framework or the primer, a
+/// Whether `path` is a Rust file, or has the name of one of the `student_files`.
+fn is_source(path: &str, student_files: &[String]) -> bool {
+    path.ends_with(".rs") || upload::namesake(path, student_files).is_some()
+}
+
+/// Whether `path` may be a student's work: a source file that is not a test or a part of the framework or the primer, a
 /// part of an external program, or a design document. The checksums of `.given/` are wanted too.
-fn is_wanted(path: &str) -> bool {
+fn is_wanted(path: &str, student_files: &[String]) -> bool {
     let parts: Vec<&str> = path.split('/').collect();
     if parts.ends_with(&[given::FOLDER, checksums::FILE]) {
         return !parts.iter().any(|part| IGNORED_DIRS.contains(part));
@@ -293,7 +304,7 @@ fn is_wanted(path: &str) -> bool {
         Some(lab) => &parts[lab + 1..],
         None => &parts[..],
     };
-    (path.ends_with(".rs") || is_misnamed_source(path) || is_external(path) || design::is_document(path))
+    (is_source(path, student_files) || is_misnamed_source(path) || is_external(path) || design::is_document(path))
         // macOS adds a `._NAME` for each file, and editors keep their locks in hidden files.
         && !parts.last().is_some_and(|name| name.starts_with('.'))
         && !parts.iter().any(|part| IGNORED_DIRS.contains(part))
@@ -306,6 +317,7 @@ fn is_wanted(path: &str) -> bool {
 /// The state of a recursive directory walk, which never follows symlinks.
 #[derive(Default)]
 struct Walk {
+    student_files: Vec<String>,
     seen: usize,
     /// The Rust files in subdirectories.
     found: Found,
@@ -341,7 +353,7 @@ impl Walk {
                 if !is_os_metadata(&name) {
                     self.top_level.push(entry.path());
                 }
-            } else if is_wanted(&path) {
+            } else if is_wanted(&path, &self.student_files) {
                 if kind.is_file() {
                     let file = File::open(entry.path()).with_context(|| format!("cannot read {path}"))?;
                     let length = file.metadata()?.len();
@@ -357,7 +369,20 @@ impl Walk {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+
+    fn is_wanted(path: &str) -> bool {
+        super::is_wanted(path, &["schema/new.fbs".to_owned()])
+    }
+
+    #[test]
+    fn student_file_need_not_be_rust() {
+        for path in ["04-flatbuf/flatc/schema/new.fbs", "new.fbs", "new (1).fbs"] {
+            assert!(is_wanted(path), "{path}");
+        }
+        for path in ["schema/old.fbs", "target/new.fbs", "new.json"] {
+            assert!(!is_wanted(path), "{path}");
+        }
+    }
 
     #[test]
     fn student_code_is_found_under_any_parent_directory() {

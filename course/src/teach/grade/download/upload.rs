@@ -92,6 +92,16 @@ pub fn repeated(name: &str) -> (&str, u32) {
     (stem, number)
 }
 
+/// Returns the one of `files` that has the name of the uploaded `path`, and the number of that upload, as [`repeated`]
+/// finds it.
+pub fn namesake<'a>(path: &str, files: &'a [String]) -> Option<(&'a String, u32)> {
+    let (stem, extension) = path.rsplit('/').next()?.rsplit_once('.')?;
+    let (stem, number) = repeated(stem);
+    let name = format!("{stem}.{extension}");
+    let file = files.iter().find(|file| file.rsplit('/').next() == Some(&name))?;
+    Some((file, number))
+}
+
 /// Returns a sort key that orders repeated uploads by the number in their name, then by modification time, and
 /// then by name, in which `code-1.zip` follows `code.zip`.
 pub fn upload_order(path: &Path) -> impl Ord + use<> {

@@ -24,7 +24,7 @@ pub struct Compiler<'a> {
 }
 
 /// The resource limits for rustc. They are generous, but a `const fn` could otherwise keep it busy forever.
-const LIMITS: Limits = Limits {
+pub(super) const LIMITS: Limits = Limits {
     wall_ms: 300_000,
     cpu_ms: 300_000,
     memory_mb: 3_000,
@@ -178,6 +178,7 @@ impl Compiler<'_> {
         match name.strip_prefix("CARGO_BIN_EXE_") {
             Some(program) => format!("{}/{program}", self.built()),
             None if name == "CARGO_TARGET_TMPDIR" => "/tmp".to_owned(),
+            None if name == "OUT_DIR" && self.plan.build_script.is_some() => self.built(),
             None => self.relocate(value),
         }
     }

@@ -2,9 +2,10 @@
 //! separate process.
 
 use super::compile::Compiler;
-use super::harness;
+use super::flatc::Flatc;
 use super::plan::Plan;
 use super::slot::{BUILT, COURSE, Slot};
+use super::{build_script, harness, libraries};
 use crate::scoring::external;
 use crate::scoring::failure::{self, Failure};
 use crate::scoring::graded::partly_skipped;
@@ -18,12 +19,11 @@ use crate::teach::grade::scores::score::{FORMAT, SubmissionScore, TestScore, Ver
 use crate::teach::grade::submission::submissions::Submission;
 use crate::tree::{self, File, Tree};
 use crate::workspace::Files;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use course_run::lab::{Lab, Part, Test};
 use course_run::limits::Clock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 /// The configuration shared by all submissions of a lab.
@@ -53,7 +53,7 @@ pub struct Grader<'a> {
 }
 
 /// The maximum size of the output that is stored for a failed test.
-const MAX_OUTPUT_BYTES: usize = 64 << 10;
+pub(super) const MAX_OUTPUT_BYTES: usize = 64 << 10;
 
 /// The maximum size of a remark that comes from a test's output.
 const MAX_REMARK_BYTES: usize = 300;
@@ -69,8 +69,9 @@ pub fn with_programs(starter: &Tree, lab: &Lab) -> Result<Tree> {
     for file in &files {
         let path = format!("{}/tests/{file}.rs", lab.folder.name);
         let text = tree::text(starter, &path)?;
-        let names = lab.graded().filter(|test| test.file == *file);
-        let names: BTreeSet<&str> = names.map(|test| test.name.as_str()).collect();
+        // A test that needs other software is marked `#[ignore]`, which the harness accepts only for an unnamed test.
+        let tests = lab.graded().filter(|test| test.file == *file && test.needs.is_empty());
+        let names: BTreeSet<&str> = tests.map(|test| test.name.as_str()).collect();
         tree.insert(path, harness::module(text, file, &names)?.into());
     }
     let root = format!("{}/tests/{}.rs", lab.folder.name, harness::PROGRAM);
@@ -82,10 +83,19 @@ impl Grader<'_> {
     /// Compiles the starter to fill the incremental cache, which halves the compile time of submissions.
     pub fn warm_up(&self, slot: &Slot) -> Result<()> {
         tree::remove(&slot.shared_cache())?;
-        slot.prepare(self.starter, self.lab)?;
         // Compile errors are ignored here, and reported when the reference solution is graded.
-        Compiler { plan: self.plan, slot }.build(false)?;
+        self.compile(self.starter, slot, false)?;
         slot.save_cache()
+    }
+
+    /// Compiles `sources` in `slot`, and returns the errors in them. With `only_check`, no code is generated.
+    pub fn compile(&self, sources: &Tree, slot: &Slot, only_check: bool) -> Result<Vec<CompileError>> {
+        slot.prepare(sources, self.lab)?;
+        let errors = build_script::run(self.lab, self.plan, slot)?;
+        if !errors.is_empty() {
+            return Ok(errors);
+        }
+        Compiler { plan: self.plan, slot }.build(only_check)
     }
 
     /// Compiles and tests a submission in the worker directory `slot`. Problems in the submission lower its
@@ -94,8 +104,8 @@ impl Grader<'_> {
         let clock = Clock::start();
         let (programs, rust_files): (Files, Files) =
             submission.files.clone().into_iter().partition(|(file, _)| external::contains(self.lab, file));
-        let worker = Worker { grader: self, slot, programs: &programs };
-        let broken = partial_build::build(self.lab, rust_files, self.forbids_unsafe(), &worker)?;
+        let compiler = SlotCompiler { grader: self, slot, programs: &programs };
+        let broken = partial_build::build(self.lab, rust_files, self.forbids_unsafe(), &compiler)?;
 
         let external_limits = if submission.has_external_program() { self.external_limits } else { None };
         let system = match external_limits {
@@ -190,28 +200,14 @@ impl Grader<'_> {
     /// Returns mounts for the shared libraries that the tests need. The sandbox contains no other system
     /// files.
     pub fn libraries(&self, slot: &Slot) -> Result<Vec<Mount>> {
-        let mut found: BTreeMap<PathBuf, PathBuf> = BTreeMap::new();
-        let programs = [&self.plan.tests].into_iter().chain(&self.plan.program).map(|call| &call.name);
-        for name in programs {
-            // `ldd` runs the dynamic loader, but not the student's program.
-            let output = Command::new("ldd")
-                .env("LC_ALL", "C")
-                .arg(slot.built().from.join(name))
-                .output()
-                .context("cannot run `ldd`; next: install the C library's tools (libc-bin on Debian)")?;
-            let errors = String::from_utf8_lossy(&output.stderr);
-            let is_static = errors.contains("dynamic executable") || errors.contains("dynamic program");
-            ensure!(output.status.success() || is_static, "`ldd` failed with {}: {errors}", output.status);
-            for line in String::from_utf8_lossy(&output.stdout).lines() {
-                let path = line.split_whitespace().find(|word| word.starts_with('/'));
-                if let Some(path) = path.map(PathBuf::from)
-                    && let Ok(real) = path.canonicalize()
-                {
-                    found.insert(path, real);
-                }
-            }
+        let mut paths = BTreeSet::new();
+        for call in [&self.plan.tests].into_iter().chain(&self.plan.program) {
+            paths.extend(libraries::of(&slot.built().from.join(&call.name))?);
         }
-        Ok(found.into_iter().map(|(to, from)| Mount { from, to, writable: false }).collect())
+        if let Some(flatc) = &self.plan.flatc {
+            paths.extend(flatc.system_libraries.clone());
+        }
+        libraries::mounts(paths)
     }
 
     /// Runs one test. The test passes only if its process prints a random secret that the harness knows but
@@ -255,6 +251,9 @@ impl Grader<'_> {
             }
         };
         mounts.extend([slot.sources(), slot.built()]);
+        if self.plan.flatc.is_some() {
+            variables.extend(Flatc::variables());
+        }
 
         let folder = format!("{course}/{}", self.lab.folder.name);
         let fixed_variables = [
@@ -322,17 +321,16 @@ pub enum System {
 }
 
 /// Compiles submissions in the sandbox of one slot.
-struct Worker<'a> {
+struct SlotCompiler<'a> {
     grader: &'a Grader<'a>,
     slot: &'a Slot,
     /// The files of external programs, which are kept even if no Rust file compiles.
     programs: &'a Files,
 }
 
-impl Compile for Worker<'_> {
+impl Compile for SlotCompiler<'_> {
     fn compile(&self, files: &Files, only_check: bool) -> Result<Vec<CompileError>> {
-        self.slot.prepare(&self.grader.sources(files.iter().chain(self.programs)), self.grader.lab)?;
-        Compiler { plan: self.grader.plan, slot: self.slot }.build(only_check)
+        self.grader.compile(&self.grader.sources(files.iter().chain(self.programs)), self.slot, only_check)
     }
 }
 
@@ -395,7 +393,7 @@ fn test_score(part: &Part, test: &Test, ended: &Outcome, secret: &str, limits: &
 
 /// Drops the start of a text that exceeds `max_bytes` bytes, but never the `rule broken:` line. The start is
 /// usually debug output.
-fn skip_debug_output(text: &str, max_bytes: usize) -> &str {
+pub(super) fn skip_debug_output(text: &str, max_bytes: usize) -> &str {
     let Some(end) = text.len().checked_sub(max_bytes) else { return text };
     let begin = text.find("rule broken: ").unwrap_or(end).min(end);
     let begin = (0..=begin).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);

@@ -45,7 +45,7 @@ pub fn module(text: &str, file: &str, names: &BTreeSet<&str>) -> Result<String> 
         if is_test
             && let Some(name) = function.strip_prefix("fn ").and_then(|rest| rest.split(['(', '<']).next())
         {
-            // A practical's file may also have ignored tests that need other software, which grading leaves out.
+            // A practical's file may also have ignored tests, which need other software.
             if let Some(attribute) = unsupported.take()
                 && names.contains(name)
             {

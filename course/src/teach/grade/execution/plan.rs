@@ -5,7 +5,10 @@
 //! only the lab's own sources. To record the invocations, the tool acts as Cargo's `RUSTC_WRAPPER`. Unlike
 //! `RUSTC_WORKSPACE_WRAPPER`, that leaves the repository's own build of the framework valid.
 
+use super::flatc::Flatc;
 use super::harness;
+use crate::scoring::lints;
+use crate::teach::grade::hashing::digest;
 use crate::teach::grade::isolation::confine::RUN_AS_ROOT;
 use anyhow::{Context, Result, bail};
 use course_run::cargo::{Build, layout};
@@ -21,6 +24,12 @@ use std::process::{Command, ExitCode};
 /// recordings.
 const RECORDING_DIR_VAR: &str = "COURSE_GRADE_NOTES";
 
+/// The version of the recordings. Those before version 2 may have the user's lint flags.
+const RECORDING_VERSION: u32 = 2;
+
+/// The crate name that Cargo gives to `build.rs`.
+const BUILD_SCRIPT_CRATE: &str = "build_script_build";
+
 /// A recorded rustc invocation.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Call {
@@ -33,6 +42,13 @@ pub struct Call {
 }
 
 impl Call {
+    /// Returns the path of the executable that this invocation has written.
+    fn executable(&self) -> Option<PathBuf> {
+        let suffix = self.arguments.iter().find_map(|argument| argument.strip_prefix("extra-filename="));
+        let name = format!("{}{}", self.name, suffix.unwrap_or_default());
+        Some(Path::new(value_of("--out-dir", &self.arguments)?).join(name))
+    }
+
     /// Adapts the invocation for `tests/{from}.rs` to compile `tests/{to}.rs`.
     fn renamed(mut self, from: &str, to: &str) -> Self {
         let old = format!("tests/{from}.rs");
@@ -66,29 +82,24 @@ pub struct Plan {
     /// The invocation for one binary with all graded tests. It builds much faster than one binary per test
     /// file, because generic code is instantiated only once.
     pub tests: Call,
+    /// The executable of the starter's own `build.rs`, if the package has one.
+    pub build_script: Option<PathBuf>,
+    /// The flatc that the build script and the tests run, if they need one.
+    pub flatc: Option<Flatc>,
 }
 
-/// If Cargo started the tool as a rustc wrapper, records the invocation, runs rustc and returns its exit
-/// code.
+/// If Cargo started the tool as a rustc wrapper, records the invocation, which [`lints::called`] then runs. Returns an
+/// exit code only if the recording fails.
 pub fn called() -> Option<ExitCode> {
     let folder = PathBuf::from(std::env::var_os(RECORDING_DIR_VAR)?);
-    let mut arguments = std::env::args_os().skip(1);
-    let compiler = arguments.next()?;
-    let arguments: Vec<_> = arguments.collect();
-    // If the user has a `RUSTC_WORKSPACE_WRAPPER`, that is `compiler`, and the path of rustc follows it.
-    let of_rustc = arguments.iter().skip_while(|argument| *argument != "--crate-name");
-    let lossy_arguments: Vec<String> =
-        of_rustc.map(|argument| argument.to_string_lossy().into_owned()).collect();
+    // If the user has a `RUSTC_WORKSPACE_WRAPPER`, its path precedes that of rustc.
+    let of_rustc = std::env::args_os().skip_while(|argument| argument != "--crate-name");
+    let arguments = lints::without_user_lints(of_rustc);
+    let lossy_arguments = arguments.iter().map(|argument| argument.to_string_lossy().into_owned()).collect();
 
-    let recorded = record(&folder, lossy_arguments).context("cannot record the rustc invocation");
-    let result = Command::new(&compiler).args(&arguments).status();
-    Some(match recorded.and(result.with_context(|| compiler.display().to_string())) {
-        Ok(status) => ExitCode::from(u8::try_from(status.code().unwrap_or(1)).unwrap_or(1)),
-        Err(error) => {
-            eprintln!("{error:#}");
-            ExitCode::FAILURE
-        }
-    })
+    let error = record(&folder, lossy_arguments).err()?;
+    eprintln!("cannot record the rustc invocation: {error:#}");
+    Some(ExitCode::FAILURE)
 }
 
 fn record(folder: &Path, arguments: Vec<String>) -> Result<()> {
@@ -132,8 +143,10 @@ impl Plan {
         let working_dir = lab.folder.cargo_workspace(root);
         let sysroot = sysroot(root)?;
         let version = stdout_of(Command::new("rustc").current_dir(root).arg("-vV"))?;
-        // A recording is valid only for the rustc version that it was made with.
-        let version_dir = version.lines().next().unwrap_or_default().replace([' ', '(', ')'], "_");
+        let flatc = Flatc::needed_by(lab)?;
+        let has_build_script = lab.folder.is_practical() && working_dir.join("build.rs").is_file();
+        // A recording is valid only for the compilers that it was made with.
+        let version_dir = digest(&(RECORDING_VERSION, version, &flatc));
         let recording_dir = target.join("notes").join(&lab.folder.name).join(version_dir);
         // One test file shows how all are compiled. It is the same for every selection of parts.
         let whole_lab = Lab::load(lab.folder.clone())?;
@@ -147,17 +160,16 @@ impl Plan {
 
         let is_complete = read("lib", &lab.sheet.topic).is_some()
             && (!uses_program || read("bin", &lab.sheet.topic).is_some())
+            && (!has_build_script || read("bin", BUILD_SCRIPT_CRATE).is_some())
             && read("test", first).is_some();
         if !is_complete {
             // Force a rebuild, because Cargo does not invoke rustc for a crate that is up to date.
             clean(&working_dir, target, std::slice::from_ref(&lab.folder))?;
         }
 
-        let variables = [
-            (RECORDING_DIR_VAR, &*recording_dir),
-            // This also replaces compiler caches such as sccache, whose hits would skip the recording.
-            ("RUSTC_WRAPPER", &std::env::current_exe()?),
-        ];
+        let of_wrapper = lints::variables()?;
+        let mut variables = vec![(RECORDING_DIR_VAR, &*recording_dir)];
+        variables.extend(of_wrapper.iter().map(|(name, value)| (*name, value.as_path())));
         let build = Build { root, target: Some(target), verbose: true };
         let built = build.tests(lab, &BTreeSet::from([first]), &variables)?;
         if !built.ok {
@@ -180,6 +192,12 @@ impl Plan {
             library: found("lib", &lab.sheet.topic)?,
             program: if uses_program { Some(found("bin", &lab.sheet.topic)?) } else { None },
             tests: found("test", first)?.renamed(first, harness::PROGRAM),
+            build_script: if has_build_script {
+                found("bin", BUILD_SCRIPT_CRATE)?.executable()
+            } else {
+                None
+            },
+            flatc,
         })
     }
 }

@@ -10,11 +10,11 @@ use crate::scoring::graded::{
 };
 use crate::teach::bugs;
 use crate::teach::grade::hashing::digest;
-use crate::teach::grade::isolation::confine::{Isolation, Limits};
+use crate::teach::grade::isolation::confine::{Isolation, Limits, is_root};
 use crate::teach::grade::isolation::{fault, kernel, permissions};
 use crate::teach::grade::submission::graded_starter::{derive_starter, starter_with_solved_imports};
 use crate::tree::{self, Tree};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use course_run::lab::Lab;
 use course_run::workspace::{Workspace, files};
 use simnet::text::warn;
@@ -22,6 +22,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+/// The advice if the sandbox's user cannot run the compiler.
+const PUBLIC_RUST: &str = "install Rust in a world-readable directory, such as RUSTUP_HOME=/usr/local/rustup";
 
 /// The versions of a lab's starter that grading uses.
 pub struct Starters {
@@ -70,6 +73,16 @@ impl Setup {
         if isolation == Isolation::Container {
             permissions::make_private([&*workspace.root].into_iter().chain(private_paths.iter().copied()))?;
         }
+        permissions::with_public_umask(|| Self::build(workspace, lab, starters, in_container, isolation))
+    }
+
+    fn build(
+        workspace: &Workspace,
+        lab: &Lab,
+        starters: Starters,
+        in_container: Option<&Path>,
+        isolation: Isolation,
+    ) -> Result<Self> {
         let folder = match in_container {
             Some(folder) => permissions::create_public_dir(folder)?,
             None => workspace.target().join("grade"),
@@ -87,11 +100,15 @@ impl Setup {
         let uses_program = !bugs::uses_program(&starters.given, lab).is_empty();
         // A practical is a Cargo workspace of its own, so it has no build to share.
         let build = SharedBuild::in_dir(if lab.folder.is_practical() { &base } else { &folder });
+        if is_root() {
+            build.remove_if_private()?;
+        }
         build.switch_to(workspace, lab, &starters.with_solved_imports)?;
         if isolation == Isolation::Container {
             hide_solutions(&folder, &build, &base)?;
-            let next = "install Rust in a world-readable directory, such as RUSTUP_HOME=/usr/local/rustup";
-            permissions::ensure_accessible(&plan::sysroot(&build.starter)?, next)?;
+            permissions::ensure_accessible(&plan::sysroot(&build.starter)?, PUBLIC_RUST)?;
+        } else if is_root() {
+            ensure_public_compiler(&plan::sysroot(&build.starter)?)?;
         }
         warn(format_args!(
             "{:>12} the starter of {} (the first build takes a few minutes)",
@@ -139,6 +156,18 @@ impl Setup {
     }
 }
 
+/// Fails unless every user can run the compiler in `sysroot`, once that directory is mounted in a sandbox.
+fn ensure_public_compiler(sysroot: &Path) -> Result<()> {
+    for path in ["", "bin", "bin/rustc", "lib"].map(|path| sysroot.join(path)) {
+        ensure!(
+            tree::mode(&path)? & 0o001 != 0,
+            "submissions are compiled as an unprivileged user, but {} is not world-executable; next: with the umask 022, {PUBLIC_RUST}",
+            path.display()
+        );
+    }
+    Ok(())
+}
+
 /// Returns the environment variables that every test gets.
 pub fn test_variables(lab: &Lab, first_seed: Option<u64>) -> Vec<(String, String)> {
     let mut variables = vec![
@@ -173,8 +202,8 @@ fn hide_solutions(dir: &Path, build: &SharedBuild, base: &Path) -> Result<()> {
     }
     // The labs' shared build is of no use to a practical, and has the solutions that the last lab has imported.
     let shared = SharedBuild::in_dir(dir).target;
-    if shared.is_dir() {
-        tree::set_mode(&shared, if shared == build.target { 0o755 } else { 0o700 })?;
+    if shared.is_dir() && shared != build.target {
+        private.push(shared);
     }
     permissions::make_private(private.iter().map(PathBuf::as_path))?;
 

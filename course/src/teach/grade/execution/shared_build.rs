@@ -8,6 +8,7 @@
 
 use super::plan;
 use crate::prebuilt;
+use crate::teach::grade::isolation::permissions;
 use crate::tree::{self, Tree};
 use anyhow::Result;
 use course_run::lab::{self, Lab};
@@ -30,6 +31,15 @@ impl SharedBuild {
     /// Returns the build in the working directory `dir`, without creating it.
     pub fn in_dir(dir: &Path) -> Self {
         SharedBuild { starter: dir.join("starter"), target: dir.join("target") }
+    }
+
+    /// Deletes the build if the sandbox's user cannot read it. Its permissions may hide a solution, so they are never
+    /// widened.
+    pub fn remove_if_private(&self) -> Result<()> {
+        if !permissions::has_public_libraries(&self.target) {
+            tree::remove(&self.target)?;
+        }
+        Ok(())
     }
 
     /// Replaces the starter with `sources`, which are those of `lab`, and deletes every build that may contain its

@@ -58,7 +58,10 @@ impl Slot {
             set_mode(&self.folder, 0o750)?;
         }
 
-        tree::write(&sources_folder, sources)?;
+        tree::write_public(&sources_folder, sources)?;
+        if self.isolation == Isolation::Container {
+            set_mode(&self.root(), 0o755)?;
+        }
         // Create the mount points of the scratch directories now, because the sources are mounted read-only.
         for folder in ["target", &format!("{}/target", lab.folder.name)] {
             fs::create_dir_all(sources_folder.join(folder))?;
@@ -66,6 +69,7 @@ impl Slot {
 
         tree::remove(&built)?;
         files::create_dir(&built)?;
+        set_mode(&built, 0o755)?;
         if self.shared_cache().is_dir() {
             prebuilt::copy_dir(&self.shared_cache(), &built.join(INCREMENTAL_CACHE))?;
         }

@@ -3,6 +3,7 @@
 pub(crate) mod confine;
 pub(crate) mod fault;
 pub(crate) mod kernel;
+pub(crate) mod leftovers;
 pub(crate) mod permissions;
 #[cfg(target_os = "linux")]
 pub(crate) mod sandbox;

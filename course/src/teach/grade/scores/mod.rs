@@ -5,3 +5,4 @@ pub(crate) mod not_graded;
 pub(crate) mod score;
 pub(crate) mod standard;
 pub(crate) mod timestamp;
+pub(crate) mod unscored;

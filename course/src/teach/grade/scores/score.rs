@@ -3,6 +3,7 @@
 //! These types are serialized as `marks.json` and `results.json`, so their keys must not change.
 
 use super::standard::Standard;
+use super::unscored::UnscoredTask;
 use crate::scoring::failure::{Failure, HEAVY_PRINTING_BYTES};
 use crate::scoring::partial_build::BrokenFile;
 use crate::spreadsheet;
@@ -15,8 +16,9 @@ use std::collections::BTreeSet;
 
 /// The version of the rules by which a score was produced. Results without a version may contain faults of the
 /// machine, those before version 3 have no standard, those before version 4 are never doubtful, those before version 6
-/// have no commit, and those before version 7 may have been linked with the unsolved build of an imported lab.
-pub const FORMAT: u32 = 7;
+/// have no commit, those before version 7 may have been linked with the unsolved build of an imported lab, and those
+/// before version 8 list no tasks without points, and may depend on the user's umask and lint flags.
+pub const FORMAT: u32 = 8;
 
 /// The first [`FORMAT`] of a release that keeps the results in `replaced/`.
 pub const FIRST_FORMAT_WITH_REPLACED: u32 = 6;
@@ -50,6 +52,9 @@ pub struct SubmissionScore {
     pub broken: Vec<BrokenFile>,
     /// The result of each graded test, in the order of `lab.toml`.
     pub tests: Vec<TestScore>,
+    /// The tasks of a practical that earn no points.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unscored_tasks: Vec<UnscoredTask>,
     /// The first seed of the simulated tests, if `--seeds` set one.
     #[serde(default)]
     pub first_seed: Option<u64>,
@@ -332,6 +337,9 @@ impl SubmissionScore {
         }
         for part in self.blocking_parts() {
             remarks.push(format!("blocked by a `todo!` of Part {}", part.to_uppercase()));
+        }
+        for task in self.unscored_tasks.iter().filter(|task| !task.is_written) {
+            remarks.push(format!("not written, and without points: {}", task.task));
         }
         let printed: u64 = self.tests.iter().map(|test| test.printed).sum();
         if printed > HEAVY_PRINTING_BYTES {

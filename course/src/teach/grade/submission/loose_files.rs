@@ -12,7 +12,7 @@
 
 use crate::scoring::own_files::is_same_text;
 use crate::syntax::tokens;
-use crate::teach::grade::download::upload::repeated;
+use crate::teach::grade::download::upload::{namesake, repeated};
 use crate::tree::{self, Tree};
 use crate::workspace::Files;
 use crate::workspace::modules::module_dir;
@@ -108,18 +108,26 @@ pub struct Layout<'a> {
 
 impl Layout<'_> {
     /// Returns `files`, keyed by their paths in the lab. A file that is left out gets a remark in `notes`, unless it
-    /// is under a `src/` directory or is not a Rust file.
+    /// is under a `src/` directory or is neither a Rust file nor a student file.
     pub fn place(&self, files: Files, notes: &mut Vec<String>) -> BTreeMap<String, LooseFile> {
         let mut placed: BTreeMap<String, LooseFile> = BTreeMap::new();
         for (path, bytes) in files {
             // Skip files under a `src/` directory. If they were this lab's, their full path would have matched
             // already.
-            if path.split('/').any(|part| part == "src") || !path.ends_with(".rs") {
+            if path.split('/').any(|part| part == "src") {
                 continue;
             }
 
-            let (name, upload_number) = split_upload_number(&path);
-            let file = match self.candidates(directory_name(&path), &name, &bytes).as_slice() {
+            let (name, mut upload_number) = split_upload_number(&path);
+            let candidates = if path.ends_with(".rs") {
+                self.candidates(directory_name(&path), &name, &bytes)
+            } else if let Some((file, number)) = namesake(&path, &self.lab.sheet.student_files) {
+                upload_number = number;
+                vec![file.clone()]
+            } else {
+                continue;
+            };
+            let file = match candidates.as_slice() {
                 [] => format!("src/{name}"),
                 [file] => file.clone(),
                 several => {

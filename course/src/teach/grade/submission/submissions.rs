@@ -62,12 +62,12 @@ pub fn read(upload: &Upload, selection: &Selection, starter: &Tree) -> Submissio
 
 /// Like [`read`], but opens no archive within an archive.
 pub fn read_without_inner_archives(upload: &Upload, selection: &Selection, starter: &Tree) -> Submission {
-    from_contents(sources::read(upload), upload, selection, starter)
+    from_contents(sources::read(upload, &selection.lab.sheet.student_files), upload, selection, starter)
 }
 
 /// Reads everything in `upload`, including the only archive within an archive that has no file of `lab`.
 fn read_contents(upload: &Upload, lab: &Lab, starter: &Tree) -> Contents {
-    let mut contents = sources::read(upload);
+    let mut contents = sources::read(upload, &lab.sheet.student_files);
     let layout = Layout { lab, starter, modules: Modules::default(), is_only_file: false };
     contents.open_inner_archives(|source| {
         let offer = offer(source, 0, &layout, &mut Vec::new());
@@ -203,7 +203,7 @@ fn matched_by_name_note(chosen: &Versions, lab: &Lab) -> Option<String> {
 
 /// Returns the labs for which `upload` contains the lab's directory with a student file.
 pub fn labs_in<'a>(upload: &Upload, labs: &'a [Lab]) -> Vec<&'a Lab> {
-    let mut contents = sources::read(upload);
+    let mut contents = sources::read(upload, &[]);
     contents.open_inner_archives(|source| {
         let mut parts = source.found.files.keys().flat_map(|path| path.split('/'));
         parts.any(|part| labs.iter().any(|lab| lab.folder.name == part))
@@ -635,7 +635,8 @@ mod tests {
                 name: "ada".to_owned(),
                 attempt: 0,
             }];
-            let sources = sources::read(&Upload { student: String::new(), account: None, files }).sources;
+            let sources =
+                sources::read(&Upload { student: String::new(), account: None, files }, &[]).sources;
             sources[0].is_known_to_precede(&sources[1])
         };
         assert!(is_ordered(["draft.zip", "final.zip"], [10, 20]));

@@ -67,7 +67,29 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
             escape_html(&broken.error)
         ));
     }
+    out.push_str(&unscored_section(score));
     out.push_str(&tests_section(selection, score));
+    out
+}
+
+/// Returns the submitted code of each task that earns no points, or nothing if there is no such task.
+fn unscored_section(score: &SubmissionScore) -> String {
+    if score.unscored_tasks.is_empty() {
+        return String::new();
+    }
+    let mut out = "<h2>Tasks without points</h2>\n<p>No test with points checks these tasks, so the score says nothing about them.</p>\n"
+        .to_owned();
+    for task in &score.unscored_tasks {
+        let state = if task.is_written {
+            "<p>Written, but not tested.</p>"
+        } else {
+            "<p class=\"no\">Not written: it is missing, or still has a <code>todo!</code>.</p>"
+        };
+        out.push_str(&format!("<h3>{}</h3>\n{state}\n", escape_html(&task.task)));
+        if !task.code.is_empty() {
+            out.push_str(&format!("<pre tabindex=\"0\">{}</pre>\n", escape_html(&task.code)));
+        }
+    }
     out
 }
 

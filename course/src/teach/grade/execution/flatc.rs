@@ -1,0 +1,89 @@
+//! Makes flatc available in the sandbox. It is the only other program that the sandbox offers to a practical.
+//!
+//! flatc may be installed in a private home directory, and may find its libraries through its own path, which the
+//! dynamic loader reads from `/proc`. So each slot gets a copy of it, and of the libraries that are not the system's.
+
+use super::libraries;
+use super::slot::BUILT;
+use crate::tree::{self, File, Tree};
+use anyhow::{Context, Result, ensure};
+use course_run::lab::Lab;
+use std::collections::BTreeSet;
+use std::env;
+use std::path::{Path, PathBuf};
+
+/// The name of the program, and of the need in `lab.toml` with which a test asks for it.
+pub const NAME: &str = "flatc";
+
+/// The directory for the copies, within that of the compiled submission.
+const DIR: &str = "tools";
+
+/// The first bytes of a compiled Linux program.
+const ELF_MAGIC: &[u8] = b"\x7fELF";
+
+/// An installed flatc.
+#[derive(Hash)]
+pub struct Flatc {
+    /// The program and its own libraries, by their paths in [`DIR`].
+    files: Tree,
+    /// The dynamic loader, and the libraries in the directory of the C library. They keep their paths.
+    pub system_libraries: BTreeSet<PathBuf>,
+}
+
+impl Flatc {
+    /// Returns the flatc on the `PATH`, or `None` if no graded test of `lab` needs it.
+    pub fn needed_by(lab: &Lab) -> Result<Option<Self>> {
+        if !lab.graded().flat_map(|test| &test.needs).any(|need| need == NAME) {
+            return Ok(None);
+        }
+        let path = env::var_os("PATH").unwrap_or_default();
+        let mut candidates = env::split_paths(&path).map(|directory| directory.join(NAME));
+        let program = candidates.find(|path| is_executable(path)).context("flatc is not on the PATH")?;
+        Self::read(&program.canonicalize()?).map(Some)
+    }
+
+    fn read(program: &Path) -> Result<Self> {
+        let file = tree::read_file(program)?;
+        ensure!(
+            file.bytes.starts_with(ELF_MAGIC),
+            "{} is a script, which the sandbox cannot run; next: put the directory of the real flatc first on the PATH",
+            program.display()
+        );
+        let mut flatc = Flatc { files: Tree::new(), system_libraries: BTreeSet::new() };
+        flatc.files.insert(format!("bin/{NAME}"), File { executable: true, ..file });
+
+        let all = libraries::of(program)?;
+        let c_library = all.iter().find(|path| file_name(path).starts_with("libc.so"));
+        let system_dir = c_library.and_then(|path| path.parent());
+        for library in &all {
+            let name = file_name(library);
+            if name.starts_with("ld") || library.parent() == system_dir {
+                flatc.system_libraries.insert(library.clone());
+            } else {
+                flatc.files.insert(format!("lib/{name}"), tree::read_file(library)?);
+            }
+        }
+        Ok(flatc)
+    }
+
+    /// Writes the copies into `built`, the host's directory for the compiled submission.
+    pub fn copy_to(&self, built: &Path) -> Result<()> {
+        tree::write_public(&built.join(DIR), &self.files)
+    }
+
+    /// Returns the environment variables with which a program in the sandbox finds the copies.
+    pub fn variables() -> [(String, String); 2] {
+        [
+            ("PATH".to_owned(), format!("{BUILT}/{DIR}/bin")),
+            ("LD_LIBRARY_PATH".to_owned(), format!("{BUILT}/{DIR}/lib")),
+        ]
+    }
+}
+
+fn is_executable(path: &Path) -> bool {
+    path.is_file() && tree::mode(path).is_ok_and(|mode| mode & 0o111 != 0)
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}

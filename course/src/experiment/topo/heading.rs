@@ -76,7 +76,9 @@ fn ends_with_other_unit(heading: &str, position: Position) -> bool {
 fn names_delay_in_other_unit(heading: &str) -> bool {
     let words = words(heading);
     let has_milliseconds = words.iter().any(|word| MILLISECONDS.contains(&word.to_lowercase().as_str()));
-    names_delay(heading) && !has_milliseconds && words.into_iter().any(is_other_unit)
+    // Without a delay, `second` is more often an ordinal.
+    let has_other_unit = words.iter().any(|word| is_other_unit(word) || word.eq_ignore_ascii_case("second"));
+    names_delay(heading) && has_other_unit && !has_milliseconds
 }
 
 fn is_other_unit(word: &str) -> bool {
@@ -130,6 +132,7 @@ mod tests {
             "RTT (US)",
             "AVG_US",
             "time (s)",
+            "latency (second)",
         ] {
             assert!(check(heading, Position::Column, false).is_err(), "{heading}");
             assert!(check(heading, Position::Table, false).is_err(), "{heading}");

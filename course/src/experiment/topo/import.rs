@@ -64,6 +64,7 @@ pub fn topology(path: &Path, options: Options<'_>) -> Result<Table> {
         ensure_supported_extension(path)?;
     }
     let Contents { mut sites, description, is_graphml } = read?;
+    show::out(&description);
 
     let mut topology = sites.table(options).with_context(|| path.display().to_string())?;
     if !is_graphml {
@@ -72,7 +73,6 @@ pub fn topology(path: &Path, options: Options<'_>) -> Result<Table> {
         sites.warn_of_detours();
     }
 
-    show::out(&description);
     for warning in &sites.warnings {
         warn(warning);
     }

@@ -4,7 +4,7 @@ use super::heading::{self, Position};
 use super::latencies::{Latencies, Latency};
 use super::{other_layouts, selection};
 use crate::spreadsheet;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Error, Result, bail, ensure};
 use simnet::text::plural;
 
 /// The cells that mean that a latency was not measured.
@@ -16,8 +16,13 @@ const NO_NAMES: &str = "the first row has latencies, so the sites have no names;
 ///
 /// Latencies are round-trip times in milliseconds, unless `is_one_way`.
 pub fn read(text: &str, is_one_way: bool) -> Result<Latencies> {
-    let (titles, text) = split_titles(text);
-    let rows = spreadsheet::rows(&text)?;
+    let (titles, table) = split_titles(text);
+    read_table(&titles, &table, is_one_way)
+        .map_err(|error| other_layouts::explain_title(&table).map_or(error, Error::msg))
+}
+
+fn read_table(titles: &[String], text: &str, is_one_way: bool) -> Result<Latencies> {
+    let rows = spreadsheet::rows(text)?;
     ensure!(
         rows.len() >= 2 && rows[0].len() >= 2,
         "expected GraphML, or a CSV file with the names of the sites in its first row and its first column, \
@@ -27,13 +32,13 @@ pub fn read(text: &str, is_one_way: bool) -> Result<Latencies> {
     let mut latencies = Latencies::default();
     for title in titles {
         latencies.warnings.push(format!("ignoring the title `{title}`"));
-        latencies.warnings.extend(heading::check(&title, Position::Table, is_one_way)?);
+        latencies.warnings.extend(heading::check(title, Position::Table, is_one_way)?);
     }
     let measurements = match read_cells(&rows, is_one_way, &mut latencies) {
         Ok(measurements) => measurements,
-        Err(error) => return Err(other_layouts::explain(&rows).map_or(error, anyhow::Error::msg)),
+        Err(error) => return Err(other_layouts::explain_wide_list(&rows).map_or(error, Error::msg)),
     };
-    latencies.warnings.extend(check_decimal_marks(&measurements, spreadsheet::has_semicolons(&text))?);
+    latencies.warnings.extend(check_decimal_marks(&measurements, spreadsheet::has_semicolons(text))?);
     for measurement in measurements {
         add(&mut latencies, measurement)?;
     }
@@ -164,6 +169,14 @@ fn is_list(header: &[String], body: &[Vec<String>]) -> bool {
     if header.len() != 3 || cell(header, 0).is_empty() {
         return false;
     }
+    // A matrix with two columns may have rows for further sites.
+    let has_row = |column| {
+        is_name(&cell(header, column)) && body.iter().any(|row| cell(row, 0) == cell(header, column))
+    };
+    if has_row(1) && has_row(2) && !body.iter().any(|row| is_name(&cell(row, 1))) {
+        return false;
+    }
+
     // Each row of a matrix starts with a site of the header, followed by a latency.
     for row in body {
         let starts_with_site =
@@ -290,7 +303,7 @@ fn check_row_labels(labels: &[String], body: &[Vec<String>]) -> Result<Option<St
     }
 
     let Some(row) = without_column.first() else { return Ok(None) };
-    ensure!(!may_be_latencies(labels), NO_NAMES);
+    ensure!(without_row.is_empty() || !may_be_latencies(labels), NO_NAMES);
     ensure!(
         !without_column.contains(&String::new()),
         "a row has no name in its first cell; next: name its site, or delete the row"
@@ -332,8 +345,13 @@ fn find_or_add(labels: &mut Vec<String>, label: &str) -> usize {
     labels.len() - 1
 }
 
+/// Returns whether `cell` is neither a latency nor the mark of a missing one.
+pub fn is_name(cell: &str) -> bool {
+    latency(cell).is_none()
+}
+
 /// Parses a cell. Returns `Some(None)` for a missing latency, and `None` for an invalid one.
-pub fn latency(cell: &str) -> Option<Option<f64>> {
+fn latency(cell: &str) -> Option<Option<f64>> {
     if MISSING.iter().any(|missing| cell.eq_ignore_ascii_case(missing)) {
         return Some(None);
     }
@@ -431,6 +449,7 @@ mod tests {
             ("from,to,rtt\na,b,80\nmeasured in May", "in 1 row, such as `measured in May`"),
             ("a,b,N.A.\nc,d,50", "the first row, `a | b | N.A.`, as a header"),
             (",a,b\na,0,8\nb,8,0\nc,5,2", "1 row without a column as further sites: `c`"),
+            ("Region,a,b\na,0,8\nb,8,0\nc,5,2", "1 row without a column"),
             (",a,b\na,0,8\na,0,6", "repeated rows, such as the one from `a` to `b`"),
             ("a,b,8\nb,a,8\na,b,6", "repeated rows, such as the one from `a` to `b`"),
             ("Latencies in May\r\n\r\n;a;b\r\na;0;8,5", "ignoring the title `Latencies in May`"),
@@ -455,7 +474,10 @@ mod tests {
             (",a,b\na,0,1\nb,1,0\n,1,1\n", "a row has no name"),
             ("2.5,81,140,60\n80,3,212,95\n141,211,2,170\n61,96,171,2\n", "the sites have no names"),
             ("Latency in us\n,a,b\na,0,800\n", "their heading is `Latency in us`"),
-            ("Latencies, May\n,a,b,c\na,0,8,5\n", "if it is a title, delete it"),
+            ("Latencies, May\n,a,b,c\na,0,8,5\n", "is a title, delete it"),
+            ("Latencies, May\n;a;b\na;0;8\n", "is a title, delete it"),
+            ("Latencies, AWS, May\nfrom,to,rtt\na,b,8\n", "is a title, delete it"),
+            ("from,to,rtt\na,b,slow\n", "got `slow`"),
             ("src,dst,mean,std\na,b,80,2\nb,c,50,1\n", "has 4 columns"),
             ("src,dst,mean,std\n1,2,80,2\n2,3,50,1\n", "`src`, `dst` and `mean`"),
             ("datetime,from,to,latency\n2024-05-01 12:00,a,b,80\n", "`from`, `to` and `latency`"),

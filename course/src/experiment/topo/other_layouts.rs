@@ -1,20 +1,31 @@
 //! Explains a CSV file that is neither a matrix nor a list of three columns.
 
 use super::heading::names_delay;
-use super::matrix::{cell, latency};
+use super::matrix::{cell, is_name};
+use crate::spreadsheet;
 
-/// Returns what is wrong with `rows`, which have been refused, if they have one of the usual other layouts. There must
-/// be at least two rows.
-pub fn explain(rows: &[Vec<String>]) -> Option<String> {
+/// Returns a remedy if `text`, which has been refused, starts with a title that has several cells.
+pub fn explain_title(text: &str) -> Option<String> {
+    // Each line is split by itself, because a title need not have the table's separator.
+    let mut lines = text.lines().filter(|line| !line.starts_with("sep=")).flat_map(spreadsheet::saved_rows);
+    let first = lines.next()?;
+    let second = lines.next()?;
+
+    let has_only_names = (1..second.len()).all(|column| is_text(&second, column));
+    let is_header = second.len() > first.len() || cell(&second, 0).is_empty() || names_delay(second.last()?);
+    if second.len() < 3 || !has_only_names || !is_header {
+        return None;
+    }
+    Some(format!(
+        "the header seems to be below the row `{}`; next: if that row is a title, delete it, or start it with #",
+        first.join(",")
+    ))
+}
+
+/// Returns a remedy if `rows`, which have been refused, are a list with too many columns. There must be at least two rows.
+pub fn explain_wide_list(rows: &[Vec<String>]) -> Option<String> {
     let header = &rows[0];
     let body = &rows[1..];
-    if header.len() < body[0].len() && (1..body[0].len()).all(|column| is_text(&body[0], column)) {
-        return Some(format!(
-            "the first row, `{}`, is shorter than the header below it; next: if it is a title, delete it, or start it with #",
-            header.join(",")
-        ));
-    }
-
     if header.len() > 3 && is_list(header, body) {
         let [from, to, latency] = likely_columns(header, &body[0]).map(|column| cell(header, column));
         return Some(format!(
@@ -49,5 +60,5 @@ fn likely_columns(header: &[String], row: &[String]) -> [usize; 3] {
 }
 
 fn is_text(row: &[String], column: usize) -> bool {
-    latency(&cell(row, column)).is_none()
+    is_name(&cell(row, column))
 }

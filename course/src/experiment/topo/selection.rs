@@ -38,7 +38,7 @@ pub fn position(names: &[String], name: &str) -> Option<usize> {
     }
 }
 
-/// Names the `hosts` that are nearest to the unknown `name`, or all of them if none is near.
+/// Names the `hosts` that are nearest to the unknown `name`, or else those that contain it, or else all of them.
 fn suggestion(name: &str, hosts: &[String]) -> String {
     let name = name.to_lowercase();
     let mut candidates: Vec<String> = hosts.iter().map(|host| host.to_lowercase()).collect();
@@ -52,6 +52,9 @@ fn suggestion(name: &str, hosts: &[String]) -> String {
         matches.push(remaining.remove(index));
     }
 
+    if matches.is_empty() && !name.is_empty() {
+        matches.extend(hosts.iter().filter(|host| host.to_lowercase().contains(&name)).cloned());
+    }
     if matches.is_empty() {
         format!("its sites are {}", hosts.join(", "))
     } else {
@@ -92,6 +95,7 @@ mod tests {
         for (wanted, error) in [
             (["east-us-3", "Tokyo"], "got `east-us-3`; did you mean `East-US-2` or `East-US`?"),
             (["Tokyo", "Sydney"], "its sites are East-US, East-US-2, Paris-France, Tokyo"),
+            (["Tokyo", "Paris"], "did you mean `Paris-France`?"),
             (["Tokyo", ""], "got ``"),
             (["East US", "East-US"], "names `East US` twice"),
         ] {

@@ -21,7 +21,7 @@ const PAGES: [&str; 3] = ["README.md", "INSTRUCTORS.md", "docs/start.md"];
 const HEADER_START: &str = "| Path | Topics |";
 
 /// The end of a table's header row, which names the fields of [`Figures`].
-const HEADER_END: &str = "| Weeks | Hours | Lines to write | Lines solved |";
+const HEADER_END: &str = "| Weeks | Hours | Lines to write | Lines given |";
 
 /// Checks each table on [`PAGES`] against `paths` and the reference solutions of `labs`.
 pub fn check(linter: &mut Linter, paths: &Paths, labs: &[Lab]) -> Result<()> {

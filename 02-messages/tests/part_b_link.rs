@@ -351,6 +351,9 @@ fn part_b_hands_on_in_order() {
     expect_reply(rule, &mut receiver, segment(0, "c"), (0, 8), &[]);
     expect_reply(rule, &mut receiver, segment(9, "b"), (9, 8), &[]);
     expect_reply(rule, &mut receiver, segment(8, "a"), (8, 1), &["a", "b", "c"]);
+
+    let rule = "`delivered` counts every message, even if one segment releases several";
+    expect(rule, View::Receiver { next: 1, early: 0, delivered: 3 }, receiver.process().view());
 }
 
 /// A duplicate segment is discarded, but acknowledged.

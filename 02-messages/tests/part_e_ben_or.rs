@@ -1,6 +1,7 @@
 //! Part E, second half: Ben-Or's randomized consensus.
 
 mod assertions;
+mod two_sided;
 
 use assertions::{addressed, expect_verified, expect_with, list, process_name, require};
 use messages::ben_or::rules::{COUNTED, TERMINATION, situation};
@@ -491,6 +492,23 @@ fn part_e_no_schedule_of_three_processes_breaks_a_lemma() {
     let roles = Roles::small();
     let bounds = roles.bounds();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let answer = roles.question(&bounds).threads(threads).check("02-messages", &format!("{roles}; {bounds}"));
+    let question = two_sided::question(&roles, [Zero, One].map(seed_that_flips));
+
+    let answer = question.threads(threads).check("02-messages", &format!("{roles}; {bounds}"));
+
     expect_verified(&answer);
+}
+
+/// Returns a seed with which the first coin flip of `p1` is `bit`.
+fn seed_that_flips(bit: Bit) -> u64 {
+    // A fair coin returns the other bit for all of these seeds with probability 2^-32.
+    let seeds = 32;
+    for seed in 0..seeds {
+        if flips(seed)[0] == bit {
+            return seed;
+        }
+    }
+    panic!(
+        "rule broken: a fair coin returns each bit with probability 1/2\n  expected: a first flip of {bit} for some of {seeds} seeds\n  got: the other bit for every seed"
+    );
 }

@@ -109,16 +109,24 @@ fn expect_timer_within(rule: &str, solo: &Solo<Node>, timer: Timer, timeout: Dur
 
 /// Returns the log of a new coordinator that has received `messages`, each given with its sender.
 fn log_after(messages: &[(NodeId, Message)]) -> Vec<Entry> {
+    log_after_starts(&[messages])
+}
+
+/// Starts a coordinator once for each list of messages in `starts`, and delivers that list to it. The restarts
+/// lose no writes. Returns the final log.
+fn log_after_starts(starts: &[&[(NodeId, Message)]]) -> Vec<Entry> {
     let mut random = Random::new(0, Purpose::Workload);
     let mut contents = Contents::default();
     let mut effects = Vec::new();
     let mut ctx: Context<'_, Node> =
         Context::new(COORDINATOR, Time::ZERO, &mut random, &mut contents, &mut effects);
 
-    let mut node = Node::Coordinator(Coordinator::new(P.to_vec(), pace()));
-    node.start(&mut ctx);
-    for (from, message) in messages {
-        node.receive(*from, *message, &mut ctx);
+    for messages in starts {
+        let mut node = Node::Coordinator(Coordinator::new(P.to_vec(), pace()));
+        node.start(&mut ctx);
+        for (from, message) in *messages {
+            node.receive(*from, *message, &mut ctx);
+        }
     }
     ctx.storage().log()
 }
@@ -344,6 +352,12 @@ fn part_e_end_is_logged_once() {
         );
     }
     expect_duplicates_are_not_logged();
+
+    // The coordinator restarts with End in its log, and then receives a delayed copy of every message.
+    let log = log_after_starts(&[&messages[..], &messages[..]]);
+    let ends = log.iter().filter(|entry| **entry == Entry::End).count();
+    let rule = "a coordinator that restarts with an End record does not log End again";
+    require(rule, ends == 1, "1 End record", format!("log: {log:?}"));
 }
 
 /// The coordinator aborts if votes are still missing at its timeout.

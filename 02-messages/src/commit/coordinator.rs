@@ -175,7 +175,7 @@ impl Coordinator {
     ///
     /// Without a commit record, the transaction is aborted. With a commit record but no [`Entry::End`], all
     /// acknowledgments count as missing, and the `Resend` timer is set to at most `timeouts.resend`. With
-    /// `End`, the transaction is committed and no timer is set.
+    /// `End`, the transaction is committed, all acknowledgments count as received, and no timer is set.
     fn recover(&mut self, log: &[Entry], ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: recover the coordinator from its log
         if log.contains(&Entry::End) {

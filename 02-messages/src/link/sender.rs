@@ -115,7 +115,9 @@ impl Sender {
     /// returns to `settings.resend`. The timer then restarts, or is canceled if nothing is in flight. If the
     /// window does not move, the timeout stays the same and the timer keeps running.
     ///
-    /// A stale acknowledgment, or one for segments that were never sent, changes no state and sends nothing.
+    /// The two numbers are handled independently. An `of` that is not in flight is ignored, and so is a `next`
+    /// that is stale or covers segments that were never sent. If both are ignored, no state changes and nothing
+    /// is sent.
     pub fn acknowledged(&mut self, of: u32, next: u32, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: handle an acknowledgment
         let numbers = self.settings.numbers;

@@ -63,7 +63,8 @@ impl<S: StateMachine> ClientTable<S> {
     /// Classifies request `number` of `client`; see [`Known`] for the cases.
     ///
     /// Each client numbers its requests separately, in increasing order. A client that has restarted can have
-    /// an entry in both `under_way` and `answered`, and then only the higher number is its latest.
+    /// an entry in both `under_way` and `answered`, and then only the higher number is its latest. An evicted
+    /// result, [`Answer::Forgotten`], counts like any other.
     pub fn look_up(&self, client: ClientId, number: u64) -> Known<S> {
         // solution: begin — Part A: look up a request in the client table
         if let Some(latest) = self.under_way.get(&client)
@@ -87,7 +88,8 @@ impl<S: StateMachine> ClientTable<S> {
     /// Records that request `number` of `client` was executed with the result `answer`.
     ///
     /// The request is no longer in progress. A newer request of the same client, which a restarted client may
-    /// already have sent, must remain in progress.
+    /// already have sent, must remain in progress. The result replaces the client's earlier one in any case, even if
+    /// the request was never recorded as in progress.
     pub fn finish(&mut self, client: ClientId, number: u64, answer: Answer<S>) {
         self.bytes.0 -= self.size_of(client);
         // solution: begin — Part A: record a result in the client table

@@ -95,20 +95,29 @@ fn part_b_full_bucket_keeps_its_old_contacts() {
     expect_contacts(rule, "spares", &[member(27), member(29), contact(99, member(28).id)], bucket.spares());
 }
 
+/// New contacts arrive at a full bucket. Its contacts 1, 2 and 3 were seen at 1, 2 and 3 s, and `QUIET` is
+/// 600 s.
 #[test]
 fn part_b_full_bucket_has_its_oldest_contact_checked_after_a_long_silence() {
     let mut bucket = bucket(3);
+
+    // At 700 s, contact 1 has not been seen for longer than `QUIET`. Contacts 4 and 5 arrive one after the
+    // other.
     let rule = "a full bucket requests a ping of its head if that has not been seen for `quiet`";
     expect_labeled(rule, "heard()", Heard::Doubted(member(1)), bucket.heard(member(4), at(700), K, QUIET));
     let rule = "no second ping is requested while the first is in flight";
     expect_labeled(rule, "heard()", Heard::Spare, bucket.heard(member(5), at(701), K, QUIET));
+
+    // Contact 1 replies to the ping.
     bucket.heard(member(1), at(702), K, QUIET);
     let rule = "a contact that replies to the ping moves to the tail";
     expect_contacts(rule, "entries", &[member(2), member(3), member(1)], &contacts(&bucket));
+
+    // Contact 2 is now the head, and has not been seen for longer than `QUIET` either.
     let rule = "the next new contact triggers a ping of the new head";
     expect_labeled(rule, "heard()", Heard::Doubted(member(2)), bucket.heard(member(4), at(703), K, QUIET));
 
-    // The head of this bucket was seen at 1 s.
+    // The head of this bucket was seen at 1 s, so `QUIET` has passed at exactly 601 s.
     let mut bucket = self::bucket(3);
     let rule = "a head that was seen less than `quiet` ago is not pinged";
     expect_labeled(rule, "heard()", Heard::Spare, bucket.heard(member(4), at(600), K, QUIET));
@@ -178,17 +187,25 @@ fn part_b_silent_contact_makes_room_for_the_newest_spare() {
     );
 }
 
+/// Messages arrive with the id of contact 1, but from the address of node 99.
 #[test]
 fn part_b_contact_keeps_its_address_while_that_answers() {
+    // At 2 s, contact 1 is still live.
     let mut bucket = bucket(1);
     let moved = contact(99, member(1).id);
     bucket.heard(moved, at(2), K, QUIET);
     let rule = "a live contact keeps its address, because any node can claim its id";
     expect_contacts(rule, "entries", &[member(1)], &contacts(&bucket));
+
+    // A request to the old address times out at 3 s, and the next message from the new address arrives at 4
+    // s.
     bucket.failed(member(1).id, at(3));
     bucket.heard(moved, at(4), K, QUIET);
     expect_contacts("a stale contact takes the new address", "entries", &[moved], &contacts(&bucket));
     expect_tail("a stale contact that takes a new address is live again", moved, 4, &bucket);
+
+    // This bucket has two contacts, so that a move to the tail is visible. The message at 5 s comes from the
+    // wrong address, so contact 1 still counts as last seen at 1 s.
     let mut bucket = self::bucket(2);
     let heard = bucket.heard(moved, at(5), K, QUIET);
     expect_labeled("a known id at another address is reported as known", "heard()", Heard::Known, heard);
@@ -361,6 +378,8 @@ fn part_b_table_sorts_contacts_by_the_bits_that_they_share() {
     expect_labeled("the closest possible contact is in bucket 159", "buckets", 160, table.buckets().len());
 }
 
+/// A table with k = 20 has seen 2,000 contacts, of which only some fit. The results of `closest(target,
+/// requester)` are compared with a search through all the contacts that it has kept.
 #[test]
 fn part_b_table_finds_the_k_nearest_contacts() {
     let me = Id::of("me");
@@ -369,6 +388,9 @@ fn part_b_table_finds_the_k_nearest_contacts() {
         table.heard(contact, at(1));
     }
     let known: Vec<Contact> = table.contacts().copied().collect();
+
+    // The targets are the node's own id and the ids of the first 300 of those contacts, so some targets are
+    // in the table. The requester is `me`, which is not in the table, so no contact is omitted.
     let targets: Vec<Id> = random_contacts(300).iter().map(|contact| contact.id).chain([me]).collect();
     for &target in &targets {
         let label = format!("closest({target:.8})");
@@ -460,10 +482,13 @@ fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
     expect_contacts(rule, "closest()", &all[1..4], &got);
 }
 
+/// For 60 seconds, a random contact sends a message or times out once per second. After each step, the
+/// table's buckets are compared with a model, and `closest` is checked for a random target and requester.
 #[test]
 fn part_b_table_agrees_with_a_model() {
-    // The model is a list of buckets. The contacts fall into buckets at both ends of the table, and around bit
-    // 128, where the two parts of a `Distance` meet.
+    // The model is a list of buckets. The contacts fall into buckets at both ends of the table, and around
+    // bit 128, where the two parts of a `Distance` meet. Bucket 156 still has 8 possible ids, whereas 159 has
+    // only one.
     const BUCKETS: [usize; 7] = [0, 1, 2, 9, 127, 128, 156];
     let me = Id::of("me");
     let quiet = 5 * SECOND;
@@ -474,6 +499,8 @@ fn part_b_table_agrees_with_a_model() {
         for node in &mut nodes {
             node.id = me.sharing(*random.pick(&BUCKETS), node.id);
         }
+        // Targets and requesters also include two ids that are never in a table: the node's own and that of
+        // clients.
         let ids: Vec<Id> = nodes.iter().map(|node| node.id).chain([me, Id::CLIENT]).collect();
         let mut table = Table::new(me, k, quiet);
         let mut model: Vec<Bucket> = Vec::new();
@@ -481,6 +508,7 @@ fn part_b_table_agrees_with_a_model() {
         for second in 0..60 {
             let node = *random.pick(&nodes);
             let index = me.shared_bits(node.id);
+            // A contact can time out only if its bucket already exists.
             let is_timeout = index < model.len() && random.between(0..2) == 0;
             if is_timeout {
                 table.failed(node.id, at(second));

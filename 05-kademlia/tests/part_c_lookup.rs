@@ -13,8 +13,8 @@ use simnet::rule::expect_that;
 use simnet::{NodeId, Random, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Returns a contact whose id starts with the byte `distance`. The tests look up the id 0, so a smaller byte
-/// gives a closer contact.
+/// Returns a contact whose id starts with the byte `distance`. That byte gives its distance from the id 0,
+/// which is the usual target in these tests.
 fn near(distance: u8) -> Contact {
     contact(distance.into(), id(&[distance]))
 }
@@ -105,9 +105,10 @@ fn part_c_lookup_asks_the_rest_at_once_after_a_round_in_vain() {
     lookup.answered(near(30).id, vec![near(1), near(2), near(3)]);
     expect_queries("progress restores the limit of alpha queries in flight", &[], &mut lookup);
 
-    // The closest candidate fails, and both replies contain a node that is closer than all the others.
-    // Neither node is closer than the failed 10. The k closest that have not failed are then 12, 15, 20, 30 and
-    // 40, of which 20 and 30 have replied.
+    // The closest candidate, 10, fails. Two replies then contain the new nodes 15 and 12. Neither is closer
+    // than the failed 10, so neither reply is progress, and the limit rises from alpha to k. The k closest
+    // that have not failed are 12, 15, 20, 30 and 40. Because 20 and 30 have replied, the other three are
+    // queried at once.
     let k = 5;
     let known = (1..=8).map(|distance| near(distance * 10)).collect();
     let mut lookup = Lookup::new(Id::default(), k, alpha, known);
@@ -463,6 +464,7 @@ fn part_c_lookup_finds_its_way_past_dead_nodes() {
     );
 }
 
+/// A node with k = 3 and no bootstrap nodes receives `FindNode` requests.
 #[test]
 fn part_c_node_names_its_contacts_but_not_the_asker() {
     let (mut solo, _) = peer(&[], settings());
@@ -471,7 +473,9 @@ fn part_c_node_names_its_contacts_but_not_the_asker() {
         introduce(&mut solo, *contact);
     }
     let rpc = Id::of("question");
-    // The first target is next to the requester, and the second is far from it.
+
+    // The requester is node 10, which is `known[0]`, so the reply has the 3 contacts of `known[1..]`. The
+    // first target is next to the requester, and the second is far from it.
     for target in [id(&[11]), id(&[41])] {
         let sent = solo.receive(NodeId(10), Message::FindNode { rpc, me: near(10).id, target });
         let others = k_closest(&known[1..], target, 3);

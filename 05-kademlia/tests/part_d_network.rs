@@ -225,13 +225,18 @@ fn check_that_a_full_bucket_is_refreshed() {
     );
 }
 
+/// A node has joined through node 1, its only contact. Nothing else happens, so only its `Refresh` timers
+/// cause further lookups.
 #[test]
 fn part_d_quiet_bucket_is_refreshed_after_an_hour() {
+    // Joining ends with lookups in the farther buckets. Node 1 completes them by replying with no contacts.
+    // `looked_for` collects the targets of all these lookups and of the later ones.
     let (mut solo, sent) = joined();
     let mut looked_for = targets(&sent);
     for request in &sent {
         solo.receive(NodeId(1), Message::Nodes { rpc: rpc_id(request), nodes: vec![] });
     }
+
     let due: Vec<Duration> = solo
         .timers()
         .filter(|(timer, _)| matches!(timer, Timer::Refresh(_)))
@@ -244,6 +249,7 @@ fn part_d_quiet_bucket_is_refreshed_after_an_hour() {
         is_hour,
         format_args!("Refresh timers that fire after {due:?}"),
     );
+
     // Fire timers until some bucket is refreshed for the second time.
     let mut refreshed = BTreeSet::new();
     for fired in 0.. {
@@ -252,14 +258,18 @@ fn part_d_quiet_bucket_is_refreshed_after_an_hour() {
         expect_that(rule, expected, fired < 100_000, format_args!("none after {fired} timers"));
         let (timer, sent) = solo.fire_next_timer().expect("a timer should be running");
         let Timer::Refresh(bucket) = timer else { continue };
+
+        // `now` holds the targets of this refresh.
         let sent: Vec<Message> = sent.into_iter().map(|sent| sent.message).collect();
         let now = targets(&sent);
         let shared: Vec<usize> = now.iter().map(|id| Id::default().shared_bits(*id)).collect();
         let rule = "a refresh looks up one id in the bucket's range";
         expect_labeled(rule, "buckets of the FindNode targets", vec![bucket], shared);
+
         let again = solo.timers().any(|(set, after)| *set == timer && after == HOUR);
         let rule = format!("a refresh of bucket {bucket} restarts its timer");
         expect_that(rule, "a Refresh timer that fires after 3600s", again, format_args!("no such timer"));
+
         let is_new = now.iter().all(|target| !looked_for.contains(target));
         let rule = "each refresh looks up a new random id";
         expect_that(
@@ -269,6 +279,8 @@ fn part_d_quiet_bucket_is_refreshed_after_an_hour() {
             format_args!("the repeated target {now:?}"),
         );
         looked_for.extend(now);
+
+        // Node 1 completes this lookup too.
         for request in &sent {
             solo.receive(NodeId(1), Message::Nodes { rpc: rpc_id(request), nodes: vec![] });
         }

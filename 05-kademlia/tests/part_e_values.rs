@@ -92,17 +92,21 @@ fn republish_delay(solo: &Solo<Node>, key: Id) -> Option<Duration> {
     solo.timers().find(|(timer, _)| **timer == Timer::Replicate(key)).map(|(_, after)| after)
 }
 
+/// Several values are stored under one key. The one that expires last counts as the one published last.
 #[test]
 fn part_e_value_that_was_published_last_wins() {
     let key = Id::of("key");
     let end = Time::ZERO + HOUR;
     let mut values = Values::default();
+
     expect_labeled(
         "a value under a new key is stored",
         "store()",
         true,
         values.store(key, Value::from("new"), end),
     );
+
+    // One copy expires 1 µs before the stored value, and another at the same time.
     let is_stored = values.store(key, Value::from("old"), Time(end.0 - 1));
     expect_labeled("an older copy never replaces a newer value", "store()", false, is_stored);
     let is_stored = values.store(key, Value::from("new"), end);
@@ -114,6 +118,8 @@ fn part_e_value_that_was_published_last_wins() {
         Some(Value::from("new")),
         value(&values, Time::ZERO),
     );
+
+    // This value expires 1 s later than the stored one.
     let is_stored = values.store(key, Value::from("newer"), end + SECOND);
     expect_labeled("a value that expires later replaces the stored one", "store()", true, is_stored);
     expect_labeled(
@@ -128,6 +134,9 @@ fn part_e_value_that_was_published_last_wins() {
         None,
         value(&values, end + SECOND),
     );
+
+    // Fill the store by offering it `MOST` new keys. It already holds 1 value, under `key`, so it must refuse
+    // the last.
     let accepted =
         (0..MOST).filter(|number| values.store(id(&number.to_be_bytes()), Value::Int(0), end)).count();
     expect_labeled("a store that holds MOST values refuses new keys", "values", MOST, 1 + accepted);
@@ -365,11 +374,15 @@ fn rpc_to(receiver: Contact, sent: &[Sent<Message>]) -> Id {
 
 /// With k = 2, the only contact returns two closer nodes. The closest is dead, and the other has the value.
 fn check_caching_past_a_dead_node() {
+    // The node's id is not 0, so that the check can tell it from a default id in the copy's `me` field.
     let me = id(&[0x01]);
     let key = id(&[0x80]);
     let dead = contact(1, id(&[0x81]));
     let holder = contact(2, id(&[0x82]));
     let known = contact(3, id(&[0x90]));
+
+    // The dead node is either slow or has failed when the value arrives. Independently of that, the second
+    // run also checks that an empty value is cached.
     for (standing, value) in [(Standing::Slow, Value::from("popular")), (Standing::Failed, Value::from(""))] {
         let (mut solo, _) = peer_with_id(me, &[], Settings { k: 2, alpha: 1, ..settings() });
         introduce(&mut solo, known);
@@ -386,6 +399,8 @@ fn check_caching_past_a_dead_node() {
         let found = Message::Found { rpc: rpc_to(holder, &sent), value: value.clone(), lives: HOUR };
         let sent = solo.receive(node_of(holder), found);
 
+        // `dead` and `holder` are k = 2 candidates that are closer to the key than `known`, so the TTL is
+        // halved once.
         let rule =
             format!("any value is cached, and a {standing:?} candidate gets no copy but counts as closer");
         let copy = SentStore { to: node_of(known), me, key, value, lives: HOUR / 2 };
@@ -422,6 +437,9 @@ fn check_limit_of_16_halvings() {
         }
         solo.receive(node_of(*other), Message::Nodes { rpc: rpc_to(*other, &queries), nodes });
     }
+
+    // The TTL is 2¹⁶ s, so 16 halvings leave exactly 1 s. The copy goes to `contacts[0]`, the closest node
+    // that has replied without the value.
     let lives = SECOND * 2_u32.pow(16);
     let found = Message::Found { rpc: rpc_to(*holder, &queries), value: Value::Int(1), lives };
     let sent = solo.receive(node_of(*holder), found);
@@ -698,8 +716,9 @@ fn part_e_one_holder_replicates_for_all() {
     sim.run_for(hours * HOUR);
     let hourly = (count(sim.tally().by_name()) - before) / u64::from(hours);
 
-    // One replica that sends k = 8 Stores every 60 to 75 minutes causes 6 to 8 per hour. The limit of 16 allows
-    // for two such replicas. If all 8 republished, there would be more than 50.
+    // One replica that sends k = 8 Stores every 60 to 75 minutes causes 6 to 8 per hour. The lower limit of 5
+    // leaves a margin, and the upper limit of 16 allows for two such replicas. If all 8 republished, there
+    // would be more than 50.
     let rule = "one replica republishes, and its Store postpones the timers of the others";
     let got = format!("{hourly} Store messages per hour");
     expect_that(
@@ -726,6 +745,7 @@ fn part_e_one_holder_replicates_for_all() {
     let (mut solo, _) = peer(&[], Settings { refresh: 8 * SECOND, ..settings() });
     let mut delays = BTreeSet::new();
     for _ in 0..50 {
+        // Time passes between the Stores, so each copy expires later than the one before, and replaces it.
         solo.advance(SECOND);
         store(&mut solo, key, "value", HOUR);
         let delay = republish_delay(&solo, key);
@@ -749,7 +769,7 @@ fn part_e_value_survives_its_holders() {
     put(&mut sim, client, NodeId(0), key, Value::from("value"));
 
     for round in 0..4 {
-        // Crash all but two of the replicas. The publisher always survives.
+        // Two replicas survive. So does the publisher, node 0, which may be a third replica.
         for node in holders(&sim, NODES, key).into_iter().filter(|node| *node != NodeId(0)).skip(2) {
             sim.crash(node, DiskOutcome::Wipe);
         }

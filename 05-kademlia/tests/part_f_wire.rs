@@ -195,9 +195,10 @@ fn expect_read_back(written: &Message, expected: &Message) {
     expect(rule, Some(Ok(Datagram::Message(expected.clone()))), got);
 }
 
+/// Messages with extreme ids, values and numbers of contacts are written and then read again.
 #[test]
 fn part_f_written_messages_are_read_back() {
-    // The recording has no special ids, no empty values, and no reply with more than one contact.
+    // The ids are the smallest (all zeros), the largest (`Id::CLIENT`, all ones) and an ordinary one.
     let rpc = repeated_id(5);
     let ids = [Id::default(), Id::CLIENT, Id::of("key")];
     for me in ids {
@@ -211,10 +212,12 @@ fn part_f_written_messages_are_read_back() {
         }
     }
 
+    // The wire format has no TTL field, so every value is read back with the default TTL of one day.
     let [key, me, _] = ids;
     let day = Duration::from_secs(86_400);
     let empty = [Value::Int(0), Value::Float(0), Value::from(""), Value::Bytes(vec![])];
     let as_long_as_an_id = Value::Bytes(vec![7; 20]);
+    // This value's length does not fit into one byte.
     let long = Value::Bytes(vec![7; 2_000]);
     for value in empty.into_iter().chain([as_long_as_an_id, long]) {
         for lives in [Duration::ZERO, Duration::from_secs(1), day] {
@@ -339,7 +342,8 @@ fn part_f_malformed_datagrams_are_refused() {
         &got,
     );
 
-    // An array that declares 4 billion elements, and 1,000 nested arrays.
+    // One array declares 4 billion elements. The other datagram has the headers of 1,000 nested arrays, and
+    // ends before the innermost element.
     let vast = [&ping[..HEADER_BYTES], &[ARRAY_32, 0xff, 0xff, 0xff, 0xff]].concat();
     let deep = [&ping[..HEADER_BYTES], &[ARRAY_OF_1; 1_000]].concat();
     for datagram in [vast, deep] {

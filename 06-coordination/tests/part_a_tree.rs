@@ -137,6 +137,8 @@ fn part_a_new_node_has_the_numbers_of_its_transaction() {
     expect("empty data stays empty, and is not null", Some(&b""[..]), znode(&tree, "/empty").data.as_deref());
 }
 
+/// Session 1 tries to create znodes that have no parent, an ephemeral parent, a malformed path or a name that
+/// is taken. The last argument of `create` says whether the znode is sequential.
 #[test]
 fn part_a_node_needs_a_parent_and_a_name_of_its_own() {
     let mut tree = tree();
@@ -147,6 +149,9 @@ fn part_a_node_needs_a_parent_and_a_name_of_its_own() {
     );
     created(&mut tree, plain("/a"));
     expect("creating /a a second time fails", Err(Error::NodeExists), apply(&mut tree, plain("/a")));
+
+    // A path must not end with a slash, have the component `..`, or contain a control character such as
+    // U+0001.
     for path in ["/a/", "/a/..", "/a/\u{1}"] {
         expect(
             format!("the malformed path {path:?} is rejected"),
@@ -154,6 +159,9 @@ fn part_a_node_needs_a_parent_and_a_name_of_its_own() {
             apply(&mut tree, plain(path)),
         );
     }
+
+    // Session 1 creates the ephemeral znode /e. Every create after that fails, and must leave the znodes
+    // unchanged.
     created(&mut tree, create("/e", Kind::Ephemeral, false));
     let ephemerals: Vec<&str> = tree.sessions()[&1].ephemerals.iter().map(String::as_str).collect();
     expect("a session lists its ephemeral znodes", vec!["/e"], ephemerals);
@@ -402,9 +410,12 @@ fn part_a_only_a_node_without_children_is_deleted() {
     expect(format!("{rule} (num_children of the parent)"), 0, stat(&tree, "/p").num_children);
 }
 
+/// Only the user ada has permissions on /ada. The helper `apply` acts as an unauthenticated client in session
+/// 1, so its operations there fail with `NoAuth`. The version -1 matches any version.
 #[test]
 fn part_a_access_control_list_is_asked_first() {
     let mut tree = tree();
+    // This is the identity of a client that has authenticated as "ada" with the password "secret".
     let ada = Identity::digest("ada:secret");
     let acl = vec![Acl { perms: acl::ALL, identity: ada.clone() }];
     let private = Operation::Create {
@@ -416,8 +427,11 @@ fn part_a_access_control_list_is_asked_first() {
         with_stat: false,
     };
     created(&mut tree, private);
+
     expect("setData requires WRITE on the znode", Err(Error::NoAuth), apply(&mut tree, set("/ada", "x", -1)));
     expect("a create requires CREATE on the parent", Err(Error::NoAuth), apply(&mut tree, plain("/ada/x")));
+
+    // The same create succeeds in a transaction (at time 0, in session 1) that carries ada's identity.
     let mut by_ada = at(0, 1, Change::One(plain("/ada/x")));
     by_ada.identities = [ada].into();
     expect_ok(
@@ -425,6 +439,8 @@ fn part_a_access_control_list_is_asked_first() {
         "/ada/x is created",
         tree.apply(by_ada).result,
     );
+
+    // The errors of the next operations show the order in which the tree makes its checks.
     for path in ["/ada/x", "/ada/none"] {
         let rule = format!("deleting {path} checks DELETE on the parent before it looks for the znode");
         expect(rule, Err(Error::NoAuth), apply(&mut tree, delete(path, -1)));
@@ -440,6 +456,7 @@ fn part_a_access_control_list_is_asked_first() {
         Err(Error::NoNode),
         apply(&mut tree, plain("/none/..")),
     );
+    // The znode /ada has the version 0, so 7 is wrong.
     let rule = "setData checks the permission before the version";
     expect_failure(rule, &mut tree, set("/ada", "x", 7), Error::NoAuth);
 
@@ -460,6 +477,7 @@ fn part_a_access_control_list_is_asked_first() {
             expect_that(rule, expected, is_allowed == (result != Err(Error::NoAuth)), result);
         }
     }
+
     let inherited = apply(&mut tree, set(&format!("/grants-{}/child", acl::CREATE), "x", -1));
     expect_ok("a znode does not inherit its parent's ACL", "setData succeeds", inherited);
     let own = apply(&mut tree, delete(&format!("/grants-{}", acl::READ), -1));

@@ -23,7 +23,7 @@ use simnet::storage::Contents;
 use simnet::{Campaign, DiskOutcome, Random, StateMachine, Swarm, this_test};
 use std::time::Duration;
 
-/// The timeout of the sessions that are opened only to fill the log. None of them expires during its test.
+/// The timeout of the sessions that the snapshot test opens. They expire only where the test waits for that.
 const TIMEOUT_MS: u32 = 10_000;
 
 /// Two sessions own ephemeral znodes, and are closed one after the other.
@@ -128,6 +128,9 @@ fn part_b_multi_happens_as_a_whole() {
     expect("an empty multi succeeds", Ok(Response::Multi(vec![])), empty);
 }
 
+/// Session 1 owns the ephemeral znode /mine, and applies multis that fail after some of their operations have
+/// succeeded. The last argument of `create` says whether the znode is sequential, and the version -1 matches
+/// any.
 #[test]
 fn part_b_multi_that_fails_leaves_no_trace() {
     let mut tree = tree();
@@ -135,6 +138,8 @@ fn part_b_multi_that_fails_leaves_no_trace() {
         let _ = apply(&mut tree, operation);
     }
     let before = tree.clone();
+
+    // The first three operations succeed, the fourth fails, and the fifth is never tried.
     let operations = vec![
         set("/a", "new", -1),
         create("/a/item-", Kind::Ephemeral, true),
@@ -158,7 +163,8 @@ fn part_b_multi_that_fails_leaves_no_trace() {
         tree.sessions(),
     );
 
-    // These operations change the same znodes repeatedly. The multi fails after each prefix of them.
+    // These operations change the same znodes repeatedly. The two sets raise the version of /a from 0 to 2,
+    // and the two sequential creates get the numbers 0 and 1.
     let operations = [
         set("/a", "first", 0),
         set("/a", "second", 1),
@@ -172,6 +178,8 @@ fn part_b_multi_that_fails_leaves_no_trace() {
         Operation::SetAcl { path: "/zookeeper/quota".to_string(), acl: acl::Acl::open(), version: 0 },
     ];
     for succeeded in 0..=operations.len() {
+        // After each prefix of the operations, the multi fails, because /a never has version 9. It runs
+        // at 5 ms instead of 0, so that a modification time that is not restored is noticed too.
         let failing = [&operations[..succeeded], &[set("/a", "late", 9)]].concat();
         let applied = tree.apply(at(5, 1, Change::Multi(failing)));
         let mut expected = vec![Err(Error::RolledBack); succeeded];
@@ -184,10 +192,14 @@ fn part_b_multi_that_fails_leaves_no_trace() {
     }
 }
 
+/// Applies the same random transactions to a tree and to a simple model of it. After each one, `Comparison`
+/// checks that both have the same result, events, znodes and sessions.
 #[test]
 fn part_b_random_multis_agree_with_a_map() {
     for seed in 0..20 {
         let mut comparison = Comparison::new(seed);
+        // Each of 3 rounds applies 12 single operations and 12 multis. It then closes one of the two
+        // sessions, which deletes its ephemeral znodes, and opens another.
         for _ in 0..3 {
             for _ in 0..12 {
                 comparison.apply_any_operation();
@@ -334,6 +346,7 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
         service.session(1);
         let _ = service.write(1, plain("/a"));
         for round in 0..writes {
+            // The last argument is the expected version of /a, which equals the number of sets so far.
             let _ = service.write(1, set("/a", &round.to_string(), round));
         }
 
@@ -351,7 +364,8 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
     let mut log_bytes = 0;
     let mut snapshot_bytes = 0;
     for incarnation in 0..8 {
-        // The start time also serves as the incarnation number, so it increases with every restart.
+        // `Incarnation::start` takes the time in µs, and also uses it to tell a server's incarnations apart,
+        // so each restart needs a later time.
         let start_us = incarnation;
         let mut server = Incarnation::start(&settings, contents, start_us);
         let is_full = incarnation == 4;
@@ -359,11 +373,13 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
         let session = server.tree().zxid() + 1;
         server.deliver(Message::Disk { full: is_full });
 
-        // An incarnation opens a session, and creates 11 znodes of 150 bytes, which together exceed
-        // `snapshot_after`. A full disk refuses creates, so that incarnation opens 200 sessions instead.
+        // An incarnation opens a session, and creates 11 sequential znodes of 150 bytes, which together
+        // exceed `snapshot_after`. A full disk refuses creates, so that incarnation opens sessions instead.
+        // It opens 200, because each adds far fewer bytes to the log than a create does.
         let steps = if is_full { 200 } else { 12 };
         for step in 0..steps {
             let checkpoints = server.checkpoints;
+            // Each branch sends a request, and then builds a transaction of the same size to count its bytes.
             log_bytes += if step == 0 || is_full {
                 server.open(TIMEOUT_MS as i32);
                 at(0, 0, Change::OpenSession { timeout_ms: TIMEOUT_MS, password: [0; 16] }).size()
@@ -394,8 +410,8 @@ fn part_b_snapshot_takes_the_place_of_the_log() {
         contents = server.contents;
     }
 
-    // The log holds one transaction of `size` bytes. That is exactly at the first limit, and 1 byte above the
-    // second.
+    // A new server starts at time 0, and logs one transaction of `size` bytes. That is exactly at the first
+    // limit, and 1 byte above the second.
     let size = at(0, 0, Change::OpenSession { timeout_ms: TIMEOUT_MS, password: [0; 16] }).size();
     for (snapshot_after, snapshots) in [(size, 0), (size - 1, 1)] {
         let settings = Settings { snapshot_after, ..Settings::default() };

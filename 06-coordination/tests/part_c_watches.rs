@@ -13,7 +13,8 @@ use simnet::rule::{expect, expect_ok};
 use simnet::solo::Sent;
 use std::collections::BTreeSet;
 
-/// Starts a server with the znodes /a and /a/b. The tests write on connection 1 and watch on connection 2.
+/// Starts a server with the znodes /a and /a/b, and a session on each of the connections 1 and 2. Most tests
+/// write on connection 1 and watch on connection 2.
 fn service() -> Service {
     let mut service = Service::start();
     service.session(1);
@@ -107,11 +108,15 @@ fn part_c_deletion_is_told_once_and_then_to_the_parent() {
     }
 }
 
+/// A client changes a znode that it watches itself. Both happen on connection 1, because the order of an
+/// event and a reply matters only within one connection.
 #[test]
 fn part_c_event_comes_before_the_answer() {
     let mut service = service();
     let _ = service.ask(1, get("/a", true));
+
     let sent = service.write(1, set("/a", "1", -1));
+
     let kinds: Vec<&str> = sent.iter().map(|sent| simnet::Message::name(&sent.message)).collect();
     expect("a watch event is sent before the reply that reveals the change", vec!["Notify", "Answer"], kinds);
 }

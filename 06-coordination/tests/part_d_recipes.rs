@@ -94,6 +94,9 @@ impl Zk for FakeSession {
     }
 }
 
+/// Session 1 calls `take_a_number(zk, root, label, data)`, and its create fails with `ConnectionLoss`. It
+/// cannot know whether the znode was created. A `FakeSession` answers each request with the next of its
+/// `answers`.
 #[test]
 fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
     // Runs `take_a_number` in a session that loses the reply to the first create, and then lists `children`
@@ -109,6 +112,7 @@ fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
             result.map_or_else(|stop| format!("fails with {stop:?}"), |name| format!("returns {name}"));
         format!("sends {}; {outcome}", script.requests.join(", "))
     };
+
     // This client's prefix is "1-write-". The znode "11-write-…" of another session contains it, and must not
     // be mistaken for the client's own.
     expect(
@@ -132,6 +136,8 @@ fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
         &take(&[]),
     );
 
+    // Two creates fail, and only the second was applied. The znode "1-read-…" belongs to the same session,
+    // but has another label, so it is not the one that this call has created.
     let lost = || Err(Error::ConnectionLoss.into());
     let listed = |names: &[&str]| {
         Ok(Response::Children { names: names.iter().map(|name| name.to_string()).collect(), stat: None })
@@ -144,6 +150,8 @@ fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
         name,
     );
 
+    // Six creates in a row are lost, and leave the queue empty. The seventh is applied, but its reply is
+    // lost.
     let mut answers: VecDeque<Step<Response>> = (0..6).flat_map(|_| [lost(), listed(&[])]).collect();
     answers.extend([lost(), listed(&["1-write-0000000004"])]);
     let name = take_a_number(&mut FakeSession { answers, requests: Vec::new() }, "/lock", "write", b"");
@@ -164,6 +172,7 @@ fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
         );
     }
 
+    // On a real server that loses nothing, the call creates one znode, which belongs to session 1.
     let mut zk = Interleaving::new(&[plain("/lock")], &[], Schedule::SLOW);
     let name = take_a_number(&mut zk, "/lock", "write", b"mine");
     expect("take_a_number returns the name of its znode", Ok("1-write-0000000000".to_string()), name);
@@ -174,9 +183,13 @@ fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
         expected,
         node.map(|node| (node.life, node.data.as_deref())),
     );
+
+    // The root /none does not exist.
     let missing = take_a_number(&mut zk, "/none", "write", b"");
     expect("take_a_number passes on other errors", Err(Error::NoNode.into()), missing);
 
+    // Some of these schedules lose the create or its reply. The znode must still be ephemeral and contain
+    // "mine", so `expected` is the same as above.
     for schedule in Schedule::all() {
         let mut zk = Interleaving::new(&[plain("/lock")], &[], schedule);
         let _ = take_a_number(&mut zk, "/lock", "read", b"mine");

@@ -192,7 +192,9 @@ fn part_e_each_item_goes_to_one_client() {
         take_and_finish(&mut Interleaving::new(&empty, &others, schedule));
     }
 
-    // No item ever arrives. With `pauses_forever`, a consumer that waits with `pause` also gets `NotYet`.
+    // No item ever arrives, so `take` must stop with `NotYet`, which means that it is still waiting. A
+    // consumer may wait for a watch event, or sleep with `Zk::pause` and then look again. `pauses_forever`
+    // makes that sleep return `NotYet` too, so that this check accepts both.
     let mut zk = Interleaving::new(&empty, &[], Schedule::SLOW);
     zk.pauses_forever = true;
     let result = queue::take(&mut zk, "/queue", "t1");

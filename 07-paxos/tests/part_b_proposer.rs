@@ -203,17 +203,21 @@ fn part_b_proposes_its_own_value_when_nothing_was_accepted() {
 /// Three promises report two different proposals. The proposer must adopt the value with the higher ballot.
 #[test]
 fn part_b_proposes_the_value_of_the_highest_proposal_reported() {
-    // These ballots are all below the proposer's own, which has at least round 1 and the ID 7 (`ME`).
+    // `old(round, proposer)` builds a reported ballot. All of them are below the proposer's current ballot,
+    // which has at least round 1 and the ID 7 (`ME`). Each pair lists the lower ballot first.
     let old = |round, proposer| Ballot { round, proposer: NodeId(proposer) };
     // In the first pair, the lower ballot has the higher proposer ID. In the second, the rounds are equal.
     let ordered_by_round = (old(0, 8), old(1, 0));
     let ordered_by_id = (old(1, 0), old(1, 6));
-    // One of the two reports may also come from an earlier ballot of the proposer itself.
+    // A reported ballot may also have the proposer's own ID, which must not affect the choice. The proposer
+    // never starts round 0; the test uses it because it is the only round that is certainly below the current
+    // one.
     let own_ballot = Ballot { round: 0, proposer: ME };
     let own_is_higher = (old(0, 6), own_ballot);
     let own_is_lower = (own_ballot, old(1, 0));
     let arrival_orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
 
+    // Each pair of ballots is tried with each pair of values, each third report, and each order of arrival.
     for (lower, higher) in [ordered_by_round, ordered_by_id, own_is_higher, own_is_lower] {
         // Neither the most frequent report nor the order of the values or of the promises may decide. The
         // empty value and the proposer's own, red, count like any other.
@@ -289,10 +293,14 @@ fn part_b_counts_acceptors_not_messages() {
     expect_chosen(rule, &sent, "red", &[CLIENT]);
 }
 
+/// A proposer with 3 acceptors is in phase 1, and receives promises for ballots other than its current one.
 #[test]
 fn part_b_ignores_promises_of_another_ballot() {
     let mut solo = proposer(3);
     let (ballot, _) = prepares(&solo.receive(CLIENT, request("red")));
+
+    // The test makes up one higher and one lower ballot. If their promises counted, the second would complete
+    // a majority. The two for `stale` are also a majority by themselves.
     let other = Ballot { round: ballot.round + 1, ..ballot };
     let stale = Ballot { round: 0, ..ballot };
     for (acceptor, wrong) in [(A[0], other), (A[1], stale), (A[2], stale)] {
@@ -303,6 +311,9 @@ fn part_b_ignores_promises_of_another_ballot() {
             describe(&sent)
         );
     }
+
+    // This is the first valid promise. It would complete a majority if the proposer had stored those of A[1]
+    // or A[2].
     let sent = promise(&mut solo, A[0], ballot, None);
     assert!(
         accepts(&sent).is_empty(),

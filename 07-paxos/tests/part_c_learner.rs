@@ -313,13 +313,17 @@ fn part_c_ignores_a_nack_of_a_ballot_that_is_over() {
     );
 }
 
+/// A proposer has the 3 acceptors `A[..3]`. One of them refuses its first ballot, so it starts a second one,
+/// for which it must collect new promises.
 #[test]
 fn part_c_goes_through_phase_1_again_after_a_lost_duel() {
     let (mut solo, first) = proposer_in_phase_1();
     for acceptor in [A[0], A[1]] {
         solo.receive(acceptor, Message::Promise { ballot: first, accepted: None });
     }
-    // The first ballot is in phase 2 when a3 refuses it.
+
+    // The first ballot is in phase 2 when a3 refuses it, because a3 has promised a higher ballot of a rival.
+    // The rival's round 6 and ID 7 are arbitrary.
     let promised = Ballot { round: 6, proposer: NodeId(7) };
     let sent = solo.receive(A[2], Message::Nack { ballot: first, promised });
     assert!(
@@ -327,13 +331,17 @@ fn part_c_goes_through_phase_1_again_after_a_lost_duel() {
         "rule broken: (8) each ballot starts with phase 1, after a backoff\n  expected: no messages in response to a Nack\n  got: {}",
         describe(&sent)
     );
+
+    // The backoff ends, and the second ballot starts.
     let sent = fire_backoff_timer(&mut solo);
     assert!(
         !has_accept(&sent),
         "rule broken: (8) each ballot starts with phase 1\n  expected: Prepares\n  got: {}",
         describe(&sent)
     );
-    // Delayed promises for the first ballot do not count for the second, even if a majority sends them.
+
+    // Delayed promises for the first ballot do not count for the second, even if all 3 acceptors send them.
+    // The loop also sends them from A[3] and A[4], which are not acceptors of this proposer.
     for acceptor in A {
         let late = solo.receive(acceptor, Message::Promise { ballot: first, accepted: None });
         assert!(

@@ -306,10 +306,15 @@ fn part_d_says_nothing_that_a_crash_can_take_back() {
     // crashes once it has executed a given number of effects (such as writes, syncs and sends) in its window,
     // and restarts when the window ends.
     const FIRST_WINDOW_MS: u64 = 5;
+    // Each node's window opens this long after that of the previous node. The five windows of a wave overlap,
+    // so several nodes can be down at once.
     const NODE_OFFSET_MS: u64 = 13;
+    // This is 30 ms longer than a window, so a node runs for at least that long before it can crash again.
     const WAVE_INTERVAL_MS: u64 = 90;
     const WINDOW: Duration = Duration::from_millis(60);
-    // The number differs for each wave, so that the crashes interrupt the handlers at different points.
+    // The number differs for each wave, so that the crashes interrupt the handlers at different points. No
+    // number stands for a particular effect: that depends on the messages that the node receives in its
+    // window.
     const EFFECTS_BEFORE_CRASH: [u32; 4] = [1, 2, 3, 5];
 
     // 2 proposers, 3 acceptors, 1 learner, and a client for each value.

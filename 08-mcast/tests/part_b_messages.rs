@@ -236,8 +236,8 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
     );
 }
 
-/// The unpacker gets malformed payloads. It must return an error, and must not allocate the memory that a
-/// forged length asks for. A payload is a 2-byte offset, followed by frames of a length, flags and a body.
+/// The unpacker gets malformed payloads, including one with a forged length, and must return an error. A
+/// payload is a 2-byte offset, followed by frames of a length, flags and a body.
 #[test]
 fn part_b_malformed_streams_are_refused_without_their_memory() {
     for stream in [

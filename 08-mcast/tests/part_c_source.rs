@@ -97,17 +97,26 @@ fn payload(text: &str) -> Data {
     [&[0, 0, text.len() as u8 + 1, 0][..], text.as_bytes()].concat().into()
 }
 
+/// A source starts, and has nothing to publish. `Source::start` sends 3 SPMs, because any one of them may be
+/// lost.
 #[test]
 fn part_c_begins_with_three_spms() {
+    // The pace is arbitrary, because no data is sent. `work` is an empty workload, and `sent` counts its
+    // messages.
     let pace = Pace { rate: 1_000, burst: 1_000, window: 1 };
     let make = move || Node::Source {
         source: Box::new(Source::new(TSI, PATH, vec![FIRST, SECOND], pace)),
         work: Work::default(),
         sent: 0,
     };
+
     let (_, sent) = Solo::start(NodeId(0), make);
+
     let spms = multicast(&sent, &["SPM"]);
     expect("a source begins with 3 SPMs", 3, spms.len());
+
+    // An empty window has its leading edge just before its trailing edge, and the number before 0 is
+    // `u32::MAX`.
     let are_empty =
         spms.iter().all(|spm| matches!(spm, Packet::Spm { trail: Sqn(0), lead: Sqn(u32::MAX), .. }));
     expect_that("the first SPMs announce an empty window", "trail 0 and lead 4294967295", are_empty, spms);
@@ -129,8 +138,8 @@ fn part_c_data_are_numbered_and_go_to_the_whole_group() {
         );
     }
 
-    // The 3 messages of 1,000 bytes fill 3 packets, and a window of 2 evicts the first. The trailing edge
-    // therefore moves from 0 to 1 with the third packet.
+    // One `Publish` carries 3 messages, each with a single part of 1,000 bytes. They fill 3 packets, and a
+    // window of 2 evicts the first. The trailing edge therefore moves from 0 to 1 with the third packet.
     let mut source = self::source(2);
     let sent = source.receive(PUBLISHER, Packet::Publish(vec![vec![Data::from(vec![7; 1_000])]; 3]));
 
@@ -140,8 +149,9 @@ fn part_c_data_are_numbered_and_go_to_the_whole_group() {
     });
     expect("each ODATA carries the trailing edge after its own insertion", vec![0, 0, 1], trails.collect());
 
-    // The messages begin at the bytes 0, 1,010 and 2,020 of the stream, and a packet carries 1,426 bytes. Two
-    // messages therefore begin in packet 0, one in packet 1, and none in packet 2.
+    // A frame this long has 9 bytes of length and 1 of flags, so the messages begin at the bytes 0, 1,010 and
+    // 2,020 of the stream. A packet carries 1,426 bytes. Two messages therefore begin in packet 0, one in
+    // packet 1, and none in packet 2.
     let published =
         [(0, 2), (1, 1), (2, 0)].map(|(sqn, messages)| Output::Published { sqn: Sqn(sqn), messages });
     expect(
@@ -150,7 +160,8 @@ fn part_c_data_are_numbered_and_go_to_the_whole_group() {
         source.take_outputs(),
     );
 
-    // The bucket holds the tokens for one packet, and gains 1 per ms.
+    // Two messages are published, but the bucket holds the tokens for only one packet. It gains 1 token per
+    // ms.
     let cost = NEWS_COST;
     let mut source = source_at(Pace { rate: 1_000, burst: cost, window: 10 });
     publish(&mut source, "news");
@@ -297,11 +308,16 @@ fn check_spms_at_a_steady_rate(window: u32) {
     expect(rule, vec![1, 1, 1, 1, 1, 1, 1, 1, 20, 20, 1], runs_between_spms(&sent));
 }
 
+/// Receivers request packets that are still in the source's window. No time passes during the test, so every
+/// earlier repair counts as recent.
 #[test]
 fn part_c_nak_is_confirmed_to_the_group_and_then_repaired_for_it() {
     let mut source = source(10);
+
+    // The source publishes packet 0, and the first receiver requests it.
     let original = multicast(&publish(&mut source, "news"), &["ODATA"]);
     let multicast = multicast(&source.receive(FIRST, nak(&[0])), &["NCF", "RDATA", "ODATA"]);
+
     let [Packet::Ncf { sqns, .. }, Packet::Rdata { sqn: Sqn(0), tsdu: again, .. }] = &multicast[..] else {
         panic!("expected an NCF and then an RDATA, got {multicast:?}")
     };
@@ -311,6 +327,8 @@ fn part_c_nak_is_confirmed_to_the_group_and_then_repaired_for_it() {
     expect("the NCF lists the requested packet", &[Sqn(0)][..], sqns.as_slice());
     expect("the RDATA has the payload of the original packet", tsdu, again);
 
+    // The source publishes packets 1 to 3. The next NAK omits packet 2, which must therefore not be
+    // retransmitted.
     for _ in 0..3 {
         drop(publish(&mut source, "more"));
     }
@@ -324,6 +342,8 @@ fn part_c_nak_is_confirmed_to_the_group_and_then_repaired_for_it() {
         vec![1, 3],
         repaired,
     );
+
+    // The second receiver requests the same packets, all of which have just been retransmitted.
     let sent = source.receive(SECOND, nak(&[0, 1, 3]));
     expect(
         "the source remembers every recent retransmission, not only the last",

@@ -19,7 +19,8 @@ use std::time::Duration;
 const TSI: Tsi = Tsi { gsi: *b"source", port: 1 };
 const PATH: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 const SOURCE: NodeId = NodeId(1);
-/// How long the windows that these tests build wait for an NCF. A whole receiver has the default timeouts.
+/// How long a window waits for an NCF, in the tests that set its timeouts. The others use the default, 200
+/// ms.
 const CONFIRMATION_MS: u64 = 100;
 /// How long those windows wait for a repair after an NCF.
 const REPAIR_MS: u64 = 300;
@@ -632,9 +633,13 @@ fn check_ask(before: &[State]) {
     }
 }
 
-/// Calls each method on a window of 3 packets, for every combination of their states.
+/// Calls each method on a window of 3 packets, for every combination of their states. `window_with` builds
+/// such a window, each `check_…` function predicts the states after one call, and `expect_states` compares
+/// them.
 #[test]
 fn part_d_window_handles_every_state() {
+    // `WAIT_NCF` and `WAIT_DATA` are both `State::Waiting`, because a test can tell them apart only by their
+    // deadlines, 300 and 500 ms.
     let states = [BACK_OFF, WAIT_NCF, WAIT_DATA, State::Received, State::Lost];
     for first in states {
         for second in states {
@@ -904,6 +909,7 @@ fn part_d_asks_again_when_no_confirmation_and_when_no_repair_comes() {
     );
 }
 
+/// Packet 1 arrives, but packet 0 never does. By default, a receiver sends 50 NAKs for a packet.
 #[test]
 fn part_d_packet_is_given_up_after_its_last_try() {
     let mut receiver = receiver_from(0);
@@ -933,6 +939,9 @@ fn part_d_packet_is_given_up_after_its_last_try() {
         &mut receiver,
     );
 
+    // A window that allows 2 NAKs misses packet 0, and gets no NCF. `ask` is called once per second, so each
+    // call finds that the last deadline has passed. Each NAK takes two calls, one to send it and one to time
+    // out, so 9 calls would leave room for more than 2.
     let mut window = ReceiveWindow::new(Sqn(0), Patience { tries: 2, ..Patience::default() });
     window.reach(Sqn(0), at(0), ms(1));
     let naks: usize = (1..10).map(|second| window.ask(at(1_000 * second), ms(1)).len()).sum();
@@ -958,9 +967,9 @@ fn part_d_nak_asks_for_no_more_packets_than_it_can_name() {
         counts.iter().sum::<usize>() == 70 && counts.iter().all(|count| (1..=MAX_NAK_SQNS).contains(count));
     expect_that("all 70 missing packets are requested", "NAKs with 1 to 63 packets each", is_right, counts);
 
-    // Three sources each have a missing packet, but the one that sorts first has not sent an SPM.
-    // Sessions sort by their `Tsi`, and these differ only in the port: 0 for `no_address`, 1 for `TSI` and 2
-    // for `other`.
+    // Three sources each have a missing packet, but the one that sorts first has not sent an SPM. A receiver
+    // that stopped at that session, instead of skipping it, would send no NAK to the other two. Sessions sort
+    // by their `Tsi`, and these differ only in the port: 0 for `no_address`, 1 for `TSI` and 2 for `other`.
     let mut receiver = receiver_from(0);
     let no_address = Tsi { port: 0, ..TSI };
     let no_address_node = NodeId(3);
@@ -986,8 +995,8 @@ fn part_d_nak_asks_for_no_more_packets_than_it_can_name() {
     // The session `TSI` misses packet 0.
     receiver.receive(SOURCE, odata(1));
 
-    // Fire the timers that are due within the longest back-off, 50 ms, and collect the NAKs. The limit of 10
-    // timers only keeps the loop finite.
+    // Fire the timers that are due within the longest back-off, 50 ms, and collect the NAKs. `elapsed` is the
+    // time at which the next timer is due. Once that exceeds 50 ms, the remaining iterations fire nothing.
     let mut naks = Vec::new();
     let mut elapsed = Duration::ZERO;
     for _ in 0..10 {
@@ -1020,6 +1029,7 @@ fn part_d_nak_asks_for_no_more_packets_than_it_can_name() {
 /// Checks that a gap that needs 3 NAKs is requested completely, and each packet once.
 fn check_long_gap() {
     let missing = 2 * MAX_NAK_SQNS as u32 + 1;
+    // A window waits for only the newest `size` packets, and the default of 80 is less than these 127.
     let mut receiver = new_receiver(0, Patience { size: missing, ..Patience::default() });
     receiver.receive(SOURCE, empty_spm());
     receiver.receive(SOURCE, spm(1, 0, missing - 1));
@@ -1105,9 +1115,10 @@ fn part_d_source_expires_when_it_is_silent() {
         timers.find(|(timer, _)| **timer == Timer::Expiry(TSI)).map(|(_, wait)| wait.as_secs())
     };
 
-    // A receiver that has no SPM from a source sends an SPM request (SPMR) when `Timer::SpmIsDue` fires. This
-    // one has an SPM from `TSI`, and does not know the source with port 2, so it needs that timer for
-    // neither.
+    // An SPM controls two timers, and this first check concerns the other one: a receiver that has no SPM
+    // from a source sends an SPM request (SPMR) when `Timer::SpmIsDue` fires. Here, another receiver, node 2,
+    // multicasts SPMRs for `TSI`, whose SPM has arrived, and for an unknown source with port 2. Neither may
+    // start that timer (see the doc comment of `Receiver::packet`).
     expect("an SPM cancels the request for one", None, wait_for(&receiver, &Timer::SpmIsDue(TSI)));
     for tsi in [TSI, Tsi { port: 2, ..TSI }] {
         receiver.receive(NodeId(2), Packet::Spmr { tsi });
@@ -1159,10 +1170,11 @@ fn part_d_source_expires_when_it_is_silent() {
     );
 }
 
-/// Only an SPM can reveal that the last packet is lost, and only an SPM that is newer than the previous one
-/// counts. The arguments of `spm` are the SPM's own number, the trailing edge and the leading edge.
+/// No later data packet reveals that the last packet is lost, but an SPM does, if it is newer than the
+/// previous one. The arguments of `spm` are the SPM's own number, the trailing edge and the leading edge.
 #[test]
 fn part_d_spm_reveals_the_loss_of_the_last_packet() {
+    // `receiver_from` has delivered SPM 0, so SPM 1 is newer.
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, odata(0));
 
@@ -1174,14 +1186,16 @@ fn part_d_spm_reveals_the_loss_of_the_last_packet() {
     receiver.receive(SOURCE, spm(1, 0, 9));
     expect("an SPM whose number is not newer is ignored", vec![], fire_repair_timer(&mut receiver));
 
-    // The first SPM of a session can have any number, and these numbers wrap around too.
-    // Here, it announces no packets. An older SPM then announces packets 0 to 9, and a newer one packet 0.
+    // The first SPM of a session can have any number, and these numbers wrap around too. Here, it has the
+    // number `u32::MAX`. Its leading edge is also `u32::MAX`, the number before packet 0, so it announces no
+    // packets. The SPM before it then arrives, and announces packets 0 to 9.
     let make = || Node::Receiver(Receiver::new(vec![SOURCE], Patience::default()));
     let (mut receiver, _) = Solo::start(NodeId(0), make);
     receiver.receive(SOURCE, spm(u32::MAX, 0, u32::MAX));
     receiver.receive(SOURCE, spm(u32::MAX - 1, 0, 9));
     expect("an older SPM is ignored", None, wait_for(&receiver, &Timer::Repair));
 
+    // The SPM after `u32::MAX` has the number 0, and announces packet 0.
     receiver.receive(SOURCE, spm(0, 0, 0));
     expect("SPM 0 is newer than SPM 4,294,967,295", vec![0], fire_repair_timer(&mut receiver));
 
@@ -1197,9 +1211,10 @@ fn part_d_spm_reveals_the_loss_of_the_last_packet() {
     expect("an older SPM does not undo a `fin` (the last output)", Some(Output::Ended { tsi: TSI }), last);
 }
 
+/// Packet 6 has arrived, and the source ends its session. The arguments of `fin` are the SPM's own number,
+/// the trailing edge and the leading edge, so `fin(1, 6, 7)` announces that the source holds packets 6 and 7.
 #[test]
 fn part_d_fin_reveals_a_lost_last_packet() {
-    // Packet 7 is the source's last. It is lost, and so is every heartbeat before the SPM with `fin`.
     let before_fin = || {
         let mut receiver = receiver_from(6);
         receiver.receive(SOURCE, odata(6));
@@ -1207,6 +1222,8 @@ fn part_d_fin_reveals_a_lost_last_packet() {
         receiver
     };
 
+    // Packet 7 is the source's last. It is lost, and so is every heartbeat before the `fin`. No NAK is
+    // answered.
     let mut receiver = before_fin();
     receiver.receive(SOURCE, fin(1, 6, 7));
     let_naks_time_out(&mut receiver);
@@ -1222,10 +1239,13 @@ fn part_d_fin_reveals_a_lost_last_packet() {
     let sent = receiver.receive(SOURCE, fin(1, 6, 7));
     expect("packet 7 backs off before its NAK, also after a `fin`", vec![], naks(sent));
     expect("packet 7 is requested after a `fin`", vec![7], fire_repair_timer(&mut receiver));
+    // The timeouts for an NCF and for a repair are equal, so time must pass to show that the NCF restarts the
+    // timer.
     receiver.advance(ms(10));
     receiver.receive(SOURCE, ncf(&[7]));
     let rule = "an NCF confirms packet 7 after a `fin` (the time until `Timer::Repair`)";
     expect(rule, Some(Patience::default().repair), wait_for(&receiver, &Timer::Repair));
+    // The repair of packet 7 arrives, with the trailing edge 6.
     receiver.receive(SOURCE, rdata(7, 6));
     expect_delivered("the repair of packet 7 is delivered after a `fin`", &["7"], &mut receiver);
 
@@ -1235,6 +1255,7 @@ fn part_d_fin_reveals_a_lost_last_packet() {
     receiver.receive(SOURCE, fin(1, 8, 8));
     expect_delivered("the trailing edge of a `fin` makes packet 7 lost", &["lost 1", "8"], &mut receiver);
 
+    // Here, packet 6 is the source's last, so nothing is missing.
     let mut receiver = before_fin();
     receiver.receive(SOURCE, fin(1, 6, 6));
     let rule = "a `fin` ends the session at once if no packet is missing";
@@ -1407,7 +1428,8 @@ fn part_d_loss_beyond_repair_is_told_before_the_next_message() {
     expect("a distant trailing edge causes one loss", vec![Next::Lost(2_000_000_000)], read_all(&mut window));
 
     // Counted from `first`, packets 0 and 1 are missing, and 2 has arrived. The trailing edge 7 also passes
-    // the unknown packets 3 to 6. These are exactly `size`, the most for which packet 2 must still be
+    // the 4 packets 3 to 6, which have no slot. The doc comment of `give_up_before` allows it to drop
+    // received packets only if more than `size` (4) packets have no slot, so packet 2 must still be
     // delivered.
     for first in STARTS {
         let mut window = window_from(first);
@@ -1445,22 +1467,31 @@ fn part_d_loss_beyond_repair_is_told_before_the_next_message() {
     );
 }
 
+/// A source sends packets 0 and 1, and ends its session. Packet 0 arrives last.
 #[test]
 fn part_d_end_of_a_source_is_told_once_all_has_come() {
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, odata(1));
+
+    // SPM 1 announces packets 0 and 1, and has `fin` set. The later SPMs reuse its fields.
     let Packet::Spm { tsi, number, trail, lead, path, .. } = spm(1, 0, 1) else { unreachable!() };
     receiver.receive(SOURCE, Packet::Spm { tsi, number, trail, lead, path, fin: true });
     expect("the end is not reported while packet 0 is missing", vec![], receiver.take_outputs());
+
     receiver.receive(SOURCE, odata(0));
     let outputs = receiver.take_outputs();
     assert!(
         outputs.len() == 3 && outputs[2] == Output::Ended { tsi },
         "expected 2 messages and then Ended, got {outputs:?}"
     );
+
+    // Packet 1 arrives again, and so does the `fin`. A source sends 3 SPMs with `fin`, each with a new
+    // number.
     receiver.receive(SOURCE, odata(1));
     receiver.receive(SOURCE, Packet::Spm { tsi, number: Sqn(2), trail, lead, path, fin: true });
     expect("late duplicates cause no output after the end", vec![], receiver.take_outputs());
+
+    // The first packet from another source is its `fin`.
     let unknown = Tsi { port: 2, ..TSI };
     receiver.receive(SOURCE, Packet::Spm { tsi: unknown, number, trail, lead, path, fin: true });
     expect("an SPM with `fin` from an unknown source starts no session", vec![], receiver.take_outputs());

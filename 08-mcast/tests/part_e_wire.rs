@@ -96,8 +96,8 @@ fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// Returns packets that the captures lack, with their bytes according to the handout. No two fields of a packet
-/// are equal, and payloads and lists have their smallest and largest sizes.
+/// Returns packets that the captures lack, with their bytes according to the handout. The sequence numbers in
+/// a packet all differ, and payloads have their smallest and largest sizes.
 fn constructed() -> Vec<(Packet, Vec<u8>)> {
     let tsi = TSI;
     let number = Sqn(0x0102_0304);
@@ -183,9 +183,10 @@ fn part_e_datagrams_of_libzmq_are_read() {
         expect("a datagram in the format of the handout is decoded", Ok(packet), decode(&bytes, PORT));
     }
 
-    // Insert an option of the unknown type 0x11 into each kind of packet, alone, or before or after a known
-    // option. Each case names the golden datagram, the bytes that its options occupy, and the new options.
-    // Options start after the fixed fields: at byte 24 in ODATA and RDATA, and at byte 36 in the others.
+    // Insert an option of the unknown type 0x11 into each kind of packet except SPMR, alone, or before or
+    // after a known option. Each case names the golden datagram, the bytes that its options occupy, and the
+    // new options. Options start after the fixed fields: at byte 24 in ODATA and RDATA, and at byte 36 in the
+    // others.
     for (index, old, options) in [
         (SPM, 36..36, UNKNOWN_OPTION),
         (ODATA, 24..24, UNKNOWN_OPTION),
@@ -281,8 +282,10 @@ fn part_e_flipped_bit_is_noticed() {
 /// Long packets are encoded, and for some of them, adding the carries back into the checksum carries again.
 #[test]
 fn part_e_checksum_carries_as_often_as_it_must() {
-    // The 700 words of about 0x7777 overflow 16 bits more than 300 times. Adding that many carries overflows
-    // again for over 300 consecutive values of the first word, so steps of 64 cannot miss them.
+    // The payload's 700 words add up to about 700 × 0x7777, which is 326 × 65,536, so there are about 326
+    // carries. Adding them back carries again if the low 16 bits of the sum are among their 326 highest
+    // values. The first word moves those bits through their whole range, so steps of 64 reach that case about
+    // 5 times.
     let mut bytes = vec![0x77; 1_400];
     for first in (0..=u16::MAX).step_by(64) {
         bytes[..2].copy_from_slice(&first.to_be_bytes());

@@ -10,6 +10,11 @@ pub fn check(schema: &str) -> Result<(), String> {
         return Err("it has `{{`; next: put a space between the braces".to_owned());
     }
 
+    // A backslash escapes a quote in a string, and joins two lines of generated code if it ends a comment.
+    if schema.contains('\\') {
+        return Err("it has a backslash; next: remove it".to_owned());
+    }
+
     let tokens = tokens(schema)?;
     for pair in tokens.windows(2) {
         match pair {
@@ -57,9 +62,9 @@ fn string_length(text: &str) -> Result<usize, String> {
     let Some((contents, _)) = inside.split_once(quote) else {
         return Err(format!("a string has no closing {quote}; next: add it"));
     };
-    if contents.contains(['\\', '"']) || contents.contains(char::is_control) {
+    if contents.contains('"') || contents.contains(char::is_control) {
         return Err(format!(
-            "the string {contents:?} has a backslash, a double quote or a control character; next: remove it"
+            "the string {contents:?} has a double quote or a control character; next: remove it"
         ));
     }
     Ok(contents.len() + 2)

@@ -35,19 +35,30 @@
 //!
 #![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/in_place.rs"), "```"))]
 
+// The modules with students' files forbid unsafe code. Such a file could otherwise include the generated code, and
+// replace a function that its unsafe blocks call.
+
 pub mod anatomy;
 mod deprecated;
+#[forbid(unsafe_code)]
 pub mod evolution;
+#[forbid(unsafe_code)]
 pub mod gate;
 pub mod generated;
+#[forbid(unsafe_code)]
 pub mod limits;
 pub mod proxy;
+#[forbid(unsafe_code)]
 pub mod pubsub;
 pub mod sample;
 pub mod schema;
+#[forbid(unsafe_code)]
 pub mod stamp;
+#[forbid(unsafe_code)]
 pub mod station;
+#[forbid(unsafe_code)]
 pub mod topic;
+#[forbid(unsafe_code)]
 pub mod wire;
 
 // This dependency only selects features, and Cargo would otherwise report it as unused.

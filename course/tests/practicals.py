@@ -35,6 +35,12 @@ HOSTILE_SCHEMAS = {
     "default": ("room:string;", 'room:string = "attic";', "has a default"),
     "extension": ("root_type", 'file_extension "\\"; fn evil() {} //";\nroot_type', "backslash"),
 }
+# A copy of the generated code in a student's module, which could replace the functions that its unsafe blocks call.
+SECOND_GENERATED_MODULE = """#[allow(unsafe_code, warnings)]
+mod copy {
+    include!(concat!(env!("OUT_DIR"), "/new_generated.rs"));
+}
+"""
 # A task's region in a Rust file of the reference solution.
 REGION = re.compile(r"// solution: begin — (?P<title>[^\n]*)\n.*?// solution: end", re.DOTALL)
 
@@ -178,6 +184,11 @@ def check_grades(lab: Lab) -> None:
     hostile = HOSTILE_SCHEMAS if lab.number == "04" else {}
     for student, (old, new, reason) in hostile.items():
         save_edited(lab, student, "flatc/schema/new.fbs", old, new).expect(reason)
+
+    if lab.number == "04":
+        save_edited(lab, "reincludes", "flatc/src/new.rs", "use ", SECOND_GENERATED_MODULE + "use ").expect(
+            "does not compile"
+        )
 
     base = SCRATCH / lab.number
     start = time.monotonic()

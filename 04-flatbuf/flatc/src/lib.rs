@@ -10,7 +10,9 @@
 
 #[cfg(has_flatc)]
 mod generated;
+// A student's module could otherwise include the generated code, and replace a function that its unsafe blocks call.
 #[cfg(has_flatc)]
+#[forbid(unsafe_code)]
 pub mod new;
 #[cfg(has_flatc)]
 pub mod old;

@@ -17,6 +17,7 @@ fn schema_that_could_read_a_file_or_bring_in_code_is_refused() {
         (r#"file_extension "a\"; fn main() {} //";"#, "backslash"),
         (r#"file_extension 'a"; fn main() {} //';"#, "double quote"),
         (r#"file_identifier "\x22;/*";"#, "backslash"),
+        ("struct S {\n/// a \\\nx:int; }", "backslash"),
         ("/// {{FIELD}} fn main() {}\ntable T {}", "{{"),
     ] {
         let error = check(schema).expect_err(schema);

@@ -680,6 +680,34 @@ fn part_b_reader_follows_the_latest_life_of_a_publisher() {
     );
     reader.sample(PUBLISHER, 3, sample(2, 1), at_ms(30));
     expect_counters("a best-effort reader skips lost samples in a new session too", [1, 1, 0, 3], &reader);
+
+    check_restart_with_another_offer();
+}
+
+/// A publisher sends two samples, and then restarts with a different QoS.
+fn check_restart_with_another_offer() {
+    let best_effort = false;
+    let last_sample_at = at_ms(10);
+    let restarted_at = at_ms(20);
+    let mut reader = Reader::new(true, best_effort);
+    reader.history(LIGHT.welcome(4..6), last_sample_at);
+
+    let offer = Offer {
+        reliability: Reliability::BestEffort,
+        history: 0,
+        deadline_ms: None,
+        lease_ms: 2 * OFFER.lease_ms,
+        strength: OFFER.strength + 1,
+        ..OFFER
+    };
+    let restarted = Stream { session: LIGHT.session + 1, offer, ..LIGHT };
+    let welcome = restarted.welcome(1..1);
+    reader.history(welcome.clone(), restarted_at);
+
+    let mut expected = Incoming::new(&welcome, best_effort, restarted_at);
+    expected.sample_at = Some(last_sample_at);
+    let rule = "a new session has the offer of its own welcome, and inherits only sample_at";
+    expect(rule, &expected, &reader.publishers[&PUBLISHER]);
 }
 
 #[test]
@@ -966,6 +994,32 @@ fn part_b_publisher_is_asked_while_it_has_a_record_or_speaks() {
     expect_sent(rule, "Subscribe", &[], &renew_after(100));
     let rule = "a dropped publisher is subscribed to again when its record returns";
     expect_sent(rule, "Subscribe", &[0], &subscriber.finds_publishers(&[0]));
+
+    check_publisher_with_rare_samples();
+}
+
+/// A publisher sends one sample at time 0, and replies to a renewal two leases later. The directory then
+/// loses its record.
+fn check_publisher_with_rare_samples() {
+    let lease_ms = u64::from(OFFER.lease_ms);
+    let replied_ms = 2 * lease_ms;
+    let mut search = Search::new(ms(20));
+    let mut reader = Reader::new(true, false);
+    sent_by(Time::ZERO, |ctx| search.found(&"light".into(), &records(&[LIGHT]), None, &reader, ctx));
+    reader.history(LIGHT.welcome(1..2), Time::ZERO);
+    reader.history(LIGHT.reply(2..2), at_ms(replied_ms));
+
+    let lease_end = at_ms(replied_ms + lease_ms);
+    sent_by(lease_end, |ctx| search.found(&"light".into(), &[], None, &reader, ctx));
+    let sent = sent_by(lease_end, |ctx| search.renew(&reader, ctx));
+    let rule = "a publisher without a record stays subscribed for one lease after alive_at, however old its last sample is";
+    expect_sent(rule, "Subscribe", &[LIGHT.publisher], &sent);
+
+    let after_lease = at_ms(replied_ms + lease_ms + 1);
+    sent_by(after_lease, |ctx| search.found(&"light".into(), &[], None, &reader, ctx));
+    let sent = sent_by(after_lease, |ctx| search.renew(&reader, ctx));
+    let rule = "a publisher without a record is dropped 1 ms after its lease, also if it has sent samples";
+    expect_sent(rule, "Subscribe", &[], &sent);
 }
 
 #[test]

@@ -175,14 +175,22 @@ fn leader(group: u32, load: u32, active: u32) -> Entry {
 /// Starts a subscriber whose topic moves to group 2 once two or three groups are active. Also returns the
 /// index of that topic, which serves as the node ID of its publisher.
 fn migrating_subscriber() -> (Harness, u32) {
-    // Any valid hash function assigns one of this many topics to group 2.
+    let group_of_three = 2;
+    subscriber_that_moves_to(group_of_three)
+}
+
+/// Like [`migrating_subscriber`], for a topic that belongs to group 2 of two groups, and to `group_of_three`
+/// of three.
+fn subscriber_that_moves_to(group_of_three: u32) -> (Harness, u32) {
+    // A hash function that splits the topics evenly assigns one of this many topics to these groups.
     let roles = Roles { topics: 64, subscribers: 64, ..roles() };
     let index = (0..64).find(|index| {
         let topic = roles.topic(*index);
-        group_of(&topic, 2) == 2 && group_of(&topic, 3) == 2
+        group_of(&topic, 2) == 2 && group_of(&topic, 3) == group_of_three
     });
     let rule = "with two or three active groups, the topics are split evenly";
-    expect_that(rule, "one of 64 topics in group 2", index.is_some(), format_args!("none"));
+    let expected = format!("one of 64 topics in group 2 of two, and in group {group_of_three} of three");
+    expect_that(rule, &expected, index.is_some(), format_args!("none"));
     let index = index.unwrap_or_default();
     (Harness::start(roles, 6 + index), index)
 }
@@ -443,6 +451,26 @@ fn part_e_topic_moves_to_its_group_and_back() {
     subscriber.receive_welcome(FIRST, Epoch { epoch: 1, group: 1 }, publisher);
     let rule = "a subscriber leaves group 2 once the leader of group 1 has replied";
     expect_sent(rule, "Subscribe", &[FIRST], &subscriber.fire_timer(&Timer::Renew));
+
+    check_move_to_a_group_without_a_known_leader();
+}
+
+/// Group 3 serves a topic until it is removed. The topic then moves to group 2, whose leader has no record.
+fn check_move_to_a_group_without_a_known_leader() {
+    let old_group = 3;
+    let (mut subscriber, publisher) = subscriber_that_moves_to(old_group);
+    let records = |active| [(FIRST, 1, leader(1, 0, active)), (THIRD, 1, leader(old_group, 0, 1))];
+    subscriber.finds_leaders(&records(3));
+    subscriber.receive_welcome(THIRD, Epoch { epoch: 1, group: old_group }, publisher);
+
+    subscriber.finds_leaders(&records(2));
+    let rule = "a subscriber keeps renewing at the old group 3 while the new group 2 has no known leader";
+    expect_sent(rule, "Subscribe", &[THIRD], &subscriber.fire_timer(&Timer::Renew));
+
+    let mut all_records = records(2).to_vec();
+    all_records.push((SECOND, 1, leader(2, 0, 1)));
+    let rule = "a subscriber subscribes at both groups once it finds the leader of the new one";
+    expect_sent(rule, "Subscribe", &[SECOND, THIRD], &subscriber.finds_leaders(&all_records));
 }
 
 #[test]

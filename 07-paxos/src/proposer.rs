@@ -123,7 +123,8 @@ impl Proposer {
     /// Handles a `Promise` from the acceptor `from`, which reports the proposal that it has `accepted`.
     ///
     /// A promise counts only during phase 1 of the same ballot, and only once per acceptor. Any other promise
-    /// is ignored. Phase 2 starts as soon as a majority has promised.
+    /// is ignored, even one for a ballot that this proposer never used. Phase 2 starts as soon as a majority
+    /// has promised.
     pub fn promise(&mut self, from: NodeId, ballot: Ballot, accepted: Option<Proposal>, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: count a Promise
         let Phase::Preparing { ballot: current, promises } = &mut self.phase else { return };
@@ -142,6 +143,9 @@ impl Proposer {
     /// The proposed value is that of the reported proposal with the highest ballot, or `self.value` if none
     /// was reported (the paper's P2c). Sends an `Accept` to every acceptor, and keeps [`Timer::Resend`]
     /// running.
+    ///
+    /// Only the order of the reported ballots matters. Every report counts, even if its ballot has this
+    /// proposer's own ID, or a round that no proposer used, such as 0.
     ///
     /// From Part E on, a ballot that a learner triggered may have no value to propose. The proposer then
     /// becomes idle, so that a later `Request` or `Ask` starts a new ballot.
@@ -169,8 +173,9 @@ impl Proposer {
 
     /// Handles an `Accepted` from the acceptor `from`.
     ///
-    /// A vote counts only during phase 2 of the same ballot, and only once per acceptor. The value is chosen
-    /// as soon as a majority has accepted. No `Chosen` is sent before that.
+    /// A vote counts only during phase 2 of the same ballot, and only once per acceptor. A vote for any other
+    /// ballot is ignored, even one that this proposer never used. The value is chosen as soon as a majority
+    /// has accepted. No `Chosen` is sent before that.
     pub fn accepted(&mut self, from: NodeId, proposal: Proposal, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: count an Accepted
         let Phase::Accepting { proposal: current, accepted } = &mut self.phase else { return };

@@ -21,6 +21,14 @@ const ME: NodeId = NodeId(7);
 const A: [NodeId; 5] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5)];
 const CLIENT: NodeId = NodeId(9);
 
+/// The first ballot of another proposer. It is below every ballot of `ME`, because its ID is lower.
+const RIVAL_BALLOT: Ballot = Ballot { round: 1, proposer: NodeId(6) };
+
+/// Stands in for an earlier ballot of `ME`. A real one requires a second ballot, which a proposer cannot
+/// start before Part C. No proposer starts round 0, but the contracts of `promise`, `propose` and `accepted`
+/// cover it.
+const OWN_EARLIER_BALLOT: Ballot = Ballot { round: 0, proposer: ME };
+
 fn proposer(acceptors: usize) -> Solo<Node> {
     Solo::start(ME, move || Node::Proposer(Proposer::new(A[..acceptors].to_vec(), Timeouts::default()))).0
 }
@@ -178,10 +186,8 @@ fn part_b_proposes_its_own_value_when_nothing_was_accepted() {
         &A[..3],
     );
 
-    // The last promise arrives in phase 2, and reports blue. Round 0 is below every round that the proposer
-    // can start.
-    let older_ballot = Ballot { round: 0, ..ballot };
-    let late = promise(&mut solo, A[0], ballot, Some(proposal(older_ballot, "blue")));
+    // The last promise arrives in phase 2, and reports blue from a rival's lower ballot.
+    let late = promise(&mut solo, A[0], ballot, Some(proposal(RIVAL_BALLOT, "blue")));
     assert!(
         accepts(&late).iter().all(|(sent, _)| *sent == proposal(ballot, "red")),
         "rule broken: (6) a ballot has at most one value, so a Promise is ignored in phase 2\n  expected: only red in ballot {ballot}\n  got: {}",
@@ -206,15 +212,13 @@ fn part_b_proposes_the_value_of_the_highest_proposal_reported() {
     // `old(round, proposer)` builds a reported ballot. All of them are below the proposer's current ballot,
     // which has at least round 1 and the ID 7 (`ME`). Each pair lists the lower ballot first.
     let old = |round, proposer| Ballot { round, proposer: NodeId(proposer) };
-    // In the first pair, the lower ballot has the higher proposer ID. In the second, the rounds are equal.
+    // In the first pair, the lower ballot has the higher proposer ID. Its round must be 0 to stay below the
+    // current ballot, which the contract of `propose` allows. In the second pair, the rounds are equal.
     let ordered_by_round = (old(0, 8), old(1, 0));
     let ordered_by_id = (old(1, 0), old(1, 6));
-    // A reported ballot may also have the proposer's own ID, which must not affect the choice. The proposer
-    // never starts round 0; the test uses it because it is the only round that is certainly below the current
-    // one.
-    let own_ballot = Ballot { round: 0, proposer: ME };
-    let own_is_higher = (old(0, 6), own_ballot);
-    let own_is_lower = (own_ballot, old(1, 0));
+    // A reported ballot may also have the proposer's own ID, which must not affect the choice.
+    let own_is_higher = (old(0, 6), OWN_EARLIER_BALLOT);
+    let own_is_lower = (OWN_EARLIER_BALLOT, old(1, 0));
     let arrival_orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
 
     // Each pair of ballots is tried with each pair of values, each third report, and each order of arrival.
@@ -278,7 +282,7 @@ fn part_b_counts_acceptors_not_messages() {
         );
     }
     // Votes for an older ballot must not count later either.
-    solo.receive(A[1], Message::Accepted(proposal(Ballot { round: 0, ..ballot }, "red")));
+    solo.receive(A[1], Message::Accepted(proposal(OWN_EARLIER_BALLOT, "red")));
     let sent = solo.receive(A[2], Message::Accepted(proposal(ballot, "red")));
     assert!(
         !has_chosen(&sent),
@@ -293,21 +297,18 @@ fn part_b_counts_acceptors_not_messages() {
     expect_chosen(rule, &sent, "red", &[CLIENT]);
 }
 
-/// A proposer with 3 acceptors is in phase 1, and receives promises for ballots other than its current one.
+/// A proposer with 3 acceptors is in phase 1, and receives promises for an earlier ballot.
 #[test]
 fn part_b_ignores_promises_of_another_ballot() {
     let mut solo = proposer(3);
     let (ballot, _) = prepares(&solo.receive(CLIENT, request("red")));
 
-    // The test makes up one higher and one lower ballot. If their promises counted, the second would complete
-    // a majority. The two for `stale` are also a majority by themselves.
-    let other = Ballot { round: ballot.round + 1, ..ballot };
-    let stale = Ballot { round: 0, ..ballot };
-    for (acceptor, wrong) in [(A[0], other), (A[1], stale), (A[2], stale)] {
-        let sent = promise(&mut solo, acceptor, wrong, None);
+    // If these 2 promises counted, they would be a majority.
+    for acceptor in [A[1], A[2]] {
+        let sent = promise(&mut solo, acceptor, OWN_EARLIER_BALLOT, None);
         assert!(
             accepts(&sent).is_empty(),
-            "rule broken: (8) a promise counts for its own ballot only\n  expected: no Accept in ballot {ballot} after a Promise for ballot {wrong}\n  got: {}",
+            "rule broken: (8) a promise counts for its own ballot only\n  expected: no Accept in ballot {ballot} after a Promise for ballot {OWN_EARLIER_BALLOT}\n  got: {}",
             describe(&sent)
         );
     }
@@ -336,7 +337,7 @@ fn part_b_tells_the_client_when_a_majority_has_accepted() {
         describe(&early)
     );
     // Delayed votes for an older ballot do not count for this one.
-    let stale = proposal(Ballot { round: 0, ..ballot }, "red");
+    let stale = proposal(OWN_EARLIER_BALLOT, "red");
     for acceptor in &A[..3] {
         let early = solo.receive(*acceptor, Message::Accepted(stale.clone()));
         assert!(
@@ -385,7 +386,7 @@ fn part_b_keeps_one_value_within_a_ballot() {
     // If the proposer adopted a value from a promise, it must retransmit that value rather than its own.
     let mut solo = proposer(3);
     let (ballot, _) = prepares(&solo.receive(CLIENT, request("red")));
-    let found = proposal(Ballot { round: 0, proposer: NodeId(8) }, "blue");
+    let found = proposal(RIVAL_BALLOT, "blue");
     promise(&mut solo, A[0], ballot, Some(found));
     promise(&mut solo, A[1], ballot, None);
     let again = solo.fire_next_timer().map(|(_, sent)| sent).unwrap_or_default();

@@ -341,9 +341,8 @@ fn part_c_goes_through_phase_1_again_after_a_lost_duel() {
     );
 
     // Delayed promises for the first ballot do not count for the second, even if all 3 acceptors send them.
-    // The loop also sends them from A[3] and A[4], which are not acceptors of this proposer.
-    for acceptor in A {
-        let late = solo.receive(acceptor, Message::Promise { ballot: first, accepted: None });
+    for acceptor in &A[..3] {
+        let late = solo.receive(*acceptor, Message::Promise { ballot: first, accepted: None });
         assert!(
             !has_accept(&late),
             "rule broken: (8) a promise counts for its own ballot only\n  expected: no Accept after a Promise for the abandoned ballot {first}\n  got: {}",

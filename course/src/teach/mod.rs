@@ -5,9 +5,9 @@
 mod bugs;
 mod check;
 mod exam;
-mod generated;
 mod grade;
 mod interview;
+mod mutants;
 mod pictures;
 mod similar;
 mod slides;

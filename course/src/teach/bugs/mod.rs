@@ -13,7 +13,7 @@ use crate::feedback::coverage;
 use crate::prebuilt;
 use crate::scoring::graded::{Graded, Report, TestRun, Verdict};
 use crate::scoring::needs;
-use crate::teach::generated;
+use crate::teach::mutants;
 use crate::teach::starter::hint_data;
 use crate::teach::starter::{manifest, subset};
 use crate::tree::{self, Tree};
@@ -139,7 +139,7 @@ pub struct ScratchCopy<'a> {
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = lab::find(workspace, &args.lab)?;
     if args.generated {
-        return generated::run(args, workspace, &lab);
+        return mutants::run(args, workspace, &lab);
     }
     let (bugs, variants) = selected(&lab, &args.only)?;
     if args.check && bugs.is_empty() {

@@ -5,7 +5,7 @@ use super::{Checked, Linter};
 use crate::teach::bugs::bug::{self, Bug};
 use crate::teach::bugs::patch;
 use crate::teach::bugs::variant::{self, Variant};
-use crate::teach::generated::{self, equivalent};
+use crate::teach::mutants::{self, equivalent};
 use crate::teach::starter::regions::SyntaxError;
 use crate::teach::starter::{hint_data, whole_file};
 use crate::tree;
@@ -203,7 +203,7 @@ fn check_applies(file: &mut Checked, path: &Path, root: &Path) {
 /// Checks that every mutant in `equivalent.toml` is still generated.
 fn check_equivalent_mutants(linter: &mut Linter, lab: &Lab) {
     let mut file = linter.file(lab.file(equivalent::FILE));
-    match generated::unknown_equivalents(lab) {
+    match mutants::unknown_equivalents(lab) {
         Ok(names) => {
             let next = format!("remove it, then: cargo course bugs {} --generated", lab.short());
             for name in names {

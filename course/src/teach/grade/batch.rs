@@ -4,14 +4,14 @@ use super::download::upload::Upload;
 use super::execution::worker::Worker;
 use super::gradebook::Gradebook;
 use super::isolation::fault;
+use super::results;
 use super::reuse::{self, doubt_digest};
 use super::scores::not_graded::NotGraded;
 use super::scores::score::SubmissionScore;
 use super::scores::standard::Standard;
 use super::scores::{timestamp, unscored};
 use super::submission::submissions::{self, Submission};
-use super::write;
-use crate::teach::grade::export;
+use crate::teach::grade::class_files;
 use crate::tree::Tree;
 use crate::workspace::selection::Selection;
 use anyhow::Result;
@@ -62,7 +62,7 @@ impl Batch<'_> {
     pub fn grade<'b>(&self, workers: &[Worker], book: Gradebook<'b>) -> Result<Gradebook<'b>> {
         let progress = Mutex::new(Progress { book, done: 0, unexported: 0 });
         running::parallel_map(workers, self.class_uploads, |worker, upload| {
-            let earlier = write::stored_score(self.out, &upload.student);
+            let earlier = results::stored_score(self.out, &upload.student);
             let graded = match worker {
                 Worker::Unavailable(_) => self.grade_one(upload, worker),
                 _ => fault::with_retries(&upload.student, || self.grade_one(upload, worker)),
@@ -104,16 +104,16 @@ impl Batch<'_> {
                     warn(format_args!("{:>12} {}: {} {count}", "Not graded", upload.student, record.reason));
                     // On a full disk, the files of a submission that failed could prevent writing the results.
                     worker.clear()?;
-                    let folder = write::student_dir(self.out, &upload.student);
-                    write::remove_reports(&folder)?;
-                    write::not_graded(&folder, &record)?;
+                    let folder = results::student_dir(self.out, &upload.student);
+                    results::remove_reports(&folder)?;
+                    results::not_graded(&folder, &record)?;
                     book.insert(record.into_row(self.selection));
                 }
             }
 
             if *unexported >= self.class_uploads.len().div_ceil(MAX_EXPORTS) {
                 *unexported = 0;
-                export::class(self.out, book, &book.rows())?;
+                class_files::class(self.out, book, &book.rows())?;
             }
             Ok(())
         })?;
@@ -128,8 +128,8 @@ impl Batch<'_> {
         submission.note_missing_files(self.selection);
         let digest = reuse::result_digest(self.setup_digest, upload, &submission);
 
-        let folder = write::student_dir(self.out, name);
-        let earlier = write::stored_score(self.out, name);
+        let folder = results::student_dir(self.out, name);
+        let earlier = results::stored_score(self.out, name);
         let is_accepted = self.is_accepted(upload, &submission, earlier.as_ref());
         // An upload that arrived in another way is still returned through the student's submission in Canvas.
         let same_student = earlier.as_ref().filter(|earlier| earlier.key() == upload.key());
@@ -157,7 +157,7 @@ impl Batch<'_> {
         score.design = design;
         score.attachment = attachment;
         reuse::record_doubts(&mut score, &submission, is_accepted);
-        write::student(&folder, self.selection, &score)?;
+        results::student(&folder, self.selection, &score)?;
         Ok((score, is_cached))
     }
 

@@ -5,9 +5,9 @@
 //!
 //! | directory | contents |
 //! |---|---|
-//! | `export/` | the files of the whole class, such as `canvas.csv` |
+//! | `class_files/` | the files of the whole class, such as `canvas.csv` |
 //! | `gradebook/` | the results of all runs, joined with the roster |
-//! | `write/` | each student's result and report |
+//! | `results/` | each student's result and report |
 //! | `execution/` | compiling a submission, and running its tests |
 //! | `isolation/` | the sandbox for both |
 //! | `scores/` | the records of a result |
@@ -18,19 +18,19 @@
 pub(crate) mod args;
 mod batch;
 pub mod class;
+mod class_files;
 pub(crate) mod download;
 pub(crate) mod execution;
-mod export;
 mod gradebook;
 pub(crate) mod hashing;
 pub(crate) mod isolation;
 mod package;
 pub(crate) mod platform;
 pub mod reference;
+mod results;
 mod reuse;
 pub(crate) mod scores;
 pub(crate) mod submission;
-mod write;
 
 use crate::scoring::needs;
 use crate::tree::Tree;
@@ -105,7 +105,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         );
     }
     let clock = Clock::start();
-    if args.out.join(write::STUDENTS).is_dir() {
+    if args.out.join(results::STUDENTS).is_dir() {
         running::set_interruption_note(Some(format!(
             "interrupted before any result was changed, so the old results in {} still stand; next: repeat this command before you import them",
             args.out.display()
@@ -191,7 +191,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         )
     };
     book.accept(&accepted)?;
-    export::class(&args.out, &book, &book.rows())?;
+    class_files::class(&args.out, &book, &book.rows())?;
 
     let summary = format!(
         "{} of lab {} graded in {}, {method}",
@@ -237,7 +237,7 @@ fn mark_as_not_graded(changed: &[Upload], book: &mut Gradebook, out: &Path) -> R
     for upload in changed {
         book.mark_waiting(upload)?;
     }
-    export::class(out, book, &book.rows())
+    class_files::class(out, book, &book.rows())
 }
 
 /// Keeps other runs out of the existing results in `out`, until the returned file is closed.
@@ -333,7 +333,7 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
     let accepted = book.uploads_of(&args.accept)?;
     book.prepare_results()?;
     book.accept(&accepted)?;
-    export::class(&args.out, &book, &book.rows())?;
+    class_files::class(&args.out, &book, &book.rows())?;
     finish(&args.out, &book, &format!("the results of lab {stored} were updated without grading"))
 }
 
@@ -357,14 +357,14 @@ fn open_gradebook<'a>(
 /// Completes the students' reports, prints the warnings, the table and `summary`, and returns the exit status.
 fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     let rows = book.rows();
-    export::reports(out, book, &rows)?;
+    class_files::reports(out, book, &rows)?;
     let feedback = book.feedback(&rows);
-    let archives = write::reports_archive::write(out, book.selection, &feedback.reports)?;
+    let archives = results::reports_archive::write(out, book.selection, &feedback.reports)?;
 
     for warning in book.warnings(&rows)?.into_iter().chain(gradebook::warnings::about_feedback(&feedback)) {
         warn(format_args!("warning: {warning}"));
     }
-    let table = export::table::text(&book.selection.lab, &rows.iter().collect::<Vec<_>>());
+    let table = class_files::table::text(&book.selection.lab, &rows.iter().collect::<Vec<_>>());
     show::out(&format!("{table}\n{summary}\nresults: {}\n{archives}", out.display()));
 
     let errors = gradebook::warnings::missing_scores(&rows);

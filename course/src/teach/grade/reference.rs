@@ -5,9 +5,9 @@ use super::execution::seeds;
 use super::execution::slot::Slot;
 use super::hashing::digest;
 use super::isolation::fault;
+use super::results;
 use super::scores::score::SubmissionScore;
 use super::submission::submissions::Submission;
-use super::write;
 use crate::teach::starter::whole_file;
 use crate::workspace::selection::Selection;
 use anyhow::{Context, Result, bail};
@@ -54,7 +54,7 @@ pub fn solution(grader: &Grader, base: &Path, setup_digest: &str) -> Result<Subm
     // The memory is only sampled, so leave a margin.
     let peak_mb = score.tests.iter().map(|test| test.peak_mb).max().unwrap_or(0);
     let cached = Cached { score, memory_mb: grader.limits.memory_mb.min(2 * peak_mb + 64) };
-    write::json(&path, &cached)?;
+    results::json(&path, &cached)?;
     Ok(cached.score)
 }
 

@@ -3,10 +3,10 @@
 use super::download::upload::Upload;
 use super::gradebook::Gradebook;
 use super::hashing::digest;
+use super::results;
 use super::scores::score::{Doubt, FORMAT, SubmissionScore};
 use super::submission::doubts::{Doubts, INNER_ARCHIVE_RULE};
 use super::submission::submissions::{self, Submission};
-use super::write;
 use crate::tree::Tree;
 use simnet::text::warn;
 
@@ -33,7 +33,7 @@ pub fn changed_uploads(book: &Gradebook, given: &Tree, setup_digest: &str) -> Ve
         warn(format_args!("{:>12} {}, upload {number}/{}", "Reading", upload.student, book.uploads.len()));
         let mut is_current = false;
         // The grading itself reports an upload that cannot be read.
-        if let Some(mut stored) = write::stored_score(&book.saved_dir, &upload.student)
+        if let Some(mut stored) = results::stored_score(&book.saved_dir, &upload.student)
             && let Ok((mut submission, _)) = submissions::read_for_grading(upload, book.selection, given)
         {
             submission.note_missing_files(book.selection);

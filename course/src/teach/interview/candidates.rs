@@ -1,7 +1,7 @@
 //! Finds the mutants that a question could be about: removals of code that the student wrote.
 
 use crate::syntax::{self, tokens};
-use crate::teach::generated::mutant::{self, Kind, Mutant};
+use crate::teach::mutants::mutant::{self, Kind, Mutant};
 use crate::teach::starter::whole_file;
 use crate::tree::Tree;
 use crate::workspace::Files;

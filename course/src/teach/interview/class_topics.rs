@@ -3,7 +3,7 @@
 use super::candidates::OwnCode;
 use super::sheet::Sheet;
 use crate::syntax::tokens;
-use crate::teach::generated::mutant::Mutant;
+use crate::teach::mutants::mutant::Mutant;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 

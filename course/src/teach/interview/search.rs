@@ -7,7 +7,7 @@
 use super::class_topics::Classmates;
 use super::consequence;
 use super::violation::Violation;
-use crate::teach::generated::mutant::Mutant;
+use crate::teach::mutants::mutant::Mutant;
 use anyhow::Result;
 use course_run::lab::Test;
 use simnet::random::Random;
@@ -465,7 +465,7 @@ mod tests {
     use super::super::candidates::OwnCode;
     use super::super::class_topics::ClassTopics;
     use super::*;
-    use crate::teach::generated::mutant;
+    use crate::teach::mutants::mutant;
     use simnet::random::Purpose;
 
     /// A build with 12 mutants, in which a function decides how each run ends. A run takes 100 ms.

@@ -6,7 +6,7 @@
 use super::search::Catch;
 use super::violation::Violation;
 use crate::syntax::{self, functions};
-use crate::teach::generated::mutant::{Kind, Mutant};
+use crate::teach::mutants::mutant::{Kind, Mutant};
 use crate::tree;
 use crate::workspace::selection::Selection;
 use anyhow::{Result, bail};
@@ -205,7 +205,7 @@ pub fn ensure_same_lab(out: &Path, selection: &Selection) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::teach::generated::mutant;
+    use crate::teach::mutants::mutant;
 
     #[test]
     fn listing_has_the_numbers_of_the_file_and_no_comments() {

@@ -5,8 +5,8 @@
 
 use super::{GROUP_HINT, Gradebook};
 use crate::teach::grade::platform::account::{Account, Platform, StudentKey};
+use crate::teach::grade::results::reports_archive::Report;
 use crate::teach::grade::scores::score::{FIRST_FORMAT_WITH_ATTACHMENT, SubmissionScore};
-use crate::teach::grade::write::reports_archive::Report;
 use course_run::show;
 
 /// The remark in a group's report that lacks the manual points.

@@ -1,6 +1,6 @@
 //! Keeps the scores of doubtful uploads out of the class's files, until the instructor accepts them.
 
-use super::super::write;
+use super::super::results;
 use super::Gradebook;
 use crate::teach::grade::platform::account::{StudentKey, normalized};
 use crate::teach::grade::scores::score::SubmissionScore;
@@ -54,7 +54,7 @@ impl Gradebook<'_> {
                 continue;
             };
             doubt.is_accepted = true;
-            write::student(&write::student_dir(self.out, &score.student), self.selection, score)?;
+            results::student(&results::student_dir(self.out, &score.student), self.selection, score)?;
         }
         Ok(())
     }

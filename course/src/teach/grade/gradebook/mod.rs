@@ -1,9 +1,9 @@
 //! Keeps the scores of a class across runs of `grade`, and joins them with the roster into one row per student.
 
-mod export;
 pub mod feedback;
 mod held_back;
 pub mod history;
+mod importable;
 mod recovered;
 pub mod replaced;
 mod saved;
@@ -15,11 +15,11 @@ use super::download::upload::{Upload, UploadedFile};
 use super::platform::account::{Account, Platform, StudentKey};
 use super::platform::points::Points;
 use super::platform::roster::{Member, Roster, Worksheet, is_named_after, simplified};
+use super::results;
 use super::scores::manual::ManualPoints;
 use super::scores::not_graded::NotGraded;
 use super::scores::score::{FIRST_FORMAT_WITH_SOLVED_IMPORTS, HELD_BACK, SubmissionScore};
 use super::scores::standard::Standard;
-use super::write;
 use crate::workspace::selection::Selection;
 use anyhow::{Context, Result, bail};
 use course_run::workspace::files;
@@ -250,31 +250,31 @@ impl<'a> Gradebook<'a> {
 
         // The last run may have been killed while it wrote a file.
         files::remove_unfinished_writes(self.out);
-        for dir in files::entries(&self.out.join(write::STUDENTS)) {
+        for dir in files::entries(&self.out.join(results::STUDENTS)) {
             files::remove_unfinished_writes(&dir);
         }
 
         for upload in &self.uploads {
             let Some(earlier) = self.scores.get(&upload.key()) else { continue };
-            let from = write::student_dir(self.out, &earlier.student);
-            let to = write::student_dir(self.out, &upload.student);
+            let from = results::student_dir(self.out, &earlier.student);
+            let to = results::student_dir(self.out, &upload.student);
             if from.is_dir() && !to.exists() {
                 replaced::rename(&from, &to)?;
             }
             if earlier.not_graded.is_some() {
                 let record = NotGraded::new(upload, self.selection, WAITING.to_owned());
-                write::not_graded(&to, &record)?;
+                results::not_graded(&to, &record)?;
             }
         }
 
         saved::write_roster(self.out, self.roster.as_ref())?;
-        write::json_or_remove(&self.out.join(saved::MANUAL_POINTS), &self.manual, self.manual.is_empty())
+        results::json_or_remove(&self.out.join(saved::MANUAL_POINTS), &self.manual, self.manual.is_empty())
     }
 
     /// Records that `upload` has no score until it is graded. The files of the student's earlier result stay.
     pub fn mark_waiting(&mut self, upload: &Upload) -> Result<()> {
         let record = NotGraded::new(upload, self.selection, WAITING.to_owned());
-        write::not_graded(&write::student_dir(self.out, &upload.student), &record)?;
+        results::not_graded(&results::student_dir(self.out, &upload.student), &record)?;
         self.insert(record.into_row(self.selection));
         Ok(())
     }

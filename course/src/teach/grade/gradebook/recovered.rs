@@ -1,6 +1,6 @@
 //! Recovers the results that an earlier release has set aside. It kept their `results.json`, but not `students/`.
 
-use super::super::write;
+use super::super::results;
 use super::{GROUP_HINT, IGNORED_SUBMISSION, NOT_ON_ROSTER, SUBMITTED_AS, replaced, saved, stored};
 use crate::teach::grade::download::upload::Upload;
 use crate::teach::grade::platform::account::{Account, StudentKey};
@@ -21,7 +21,7 @@ const NOT_KEPT: &str = "the result was not kept when another assignment was grad
 
 /// Rebuilds `students/` in the set-aside results `dir`, if they lack it.
 pub fn rebuild_students(out: &Path, dir: &Path, selection: &Selection) -> Result<()> {
-    if dir.join(write::STUDENTS).exists() {
+    if dir.join(results::STUDENTS).exists() {
         return Ok(());
     }
     let Some(results) = files::read_json::<Value>(&dir.join("results.json")) else { return Ok(()) };
@@ -33,16 +33,16 @@ pub fn rebuild_students(out: &Path, dir: &Path, selection: &Selection) -> Result
     for score in scores(out, &results, selection, saved::read_roster(dir, None)?.as_ref()).into_values() {
         let folder = partial.join(&score.student);
         match score.not_graded {
-            None => write::student(&folder, selection, &score)?,
+            None => results::student(&folder, selection, &score)?,
             Some(reason) => {
                 let upload = Upload { student: score.student, account: score.account, files: Vec::new() };
                 let record =
                     NotGraded { datetime: score.datetime, ..NotGraded::new(&upload, selection, reason) };
-                write::not_graded(&folder, &record)?;
+                results::not_graded(&folder, &record)?;
             }
         }
     }
-    replaced::rename(&partial, &dir.join(write::STUDENTS))
+    replaced::rename(&partial, &dir.join(results::STUDENTS))
 }
 
 fn scores(
@@ -90,7 +90,7 @@ fn score_of_upload(mut row: SubmissionScore, roster: Option<&Roster>) -> Submiss
         }
     }
 
-    row.student = write::directory_name(&row.student);
+    row.student = results::directory_name(&row.student);
     row.manual = None;
     row.notes.retain(|note| !is_from_roster(note));
     row

@@ -3,7 +3,7 @@
 //! The results of the last run are at the top of that directory. Those of each other selection of parts are **set
 //! aside** in `replaced/SELECTION/`, with the same layout, and move back when that selection is graded again.
 
-use super::super::write::{self, reports_archive};
+use super::super::results::{self, reports_archive};
 use super::{history, saved, stored};
 use anyhow::{Context, Result};
 use course_run::workspace::files;
@@ -54,11 +54,11 @@ pub fn switch_to(out: &Path, selection: &str) -> Result<()> {
         let current = stored::stored_selection(out).unwrap_or_else(|| "unknown".to_owned());
         vacate(&dir(out, &current))?;
         // Results without this directory would be taken for those of an earlier release.
-        files::create_dir(&out.join(write::STUDENTS))?;
-        write::json(&out.join(PENDING_MOVE), &Move::SetAside(name_of(&current)))?;
+        files::create_dir(&out.join(results::STUDENTS))?;
+        results::json(&out.join(PENDING_MOVE), &Move::SetAside(name_of(&current)))?;
         finish_move(out)?;
     }
-    write::json(&out.join(PENDING_MOVE), &Move::Restore(name_of(selection)))?;
+    results::json(&out.join(PENDING_MOVE), &Move::Restore(name_of(selection)))?;
     finish_move(out)
 }
 
@@ -74,13 +74,13 @@ pub fn finish_move(out: &Path) -> Result<()> {
             let _ = fs::remove_dir(dir(out, &name));
         }
     }
-    write::remove(&record)
+    results::remove(&record)
 }
 
 /// Returns the names of everything that `grade` writes for one selection.
 fn entries() -> impl Iterator<Item = &'static str> {
-    let others = [write::STUDENTS, history::FILE];
-    write::CLASS_FILES.into_iter().chain(saved::FILES).chain(reports_archive::files()).chain(others)
+    let others = [results::STUDENTS, history::FILE];
+    results::CLASS_FILES.into_iter().chain(saved::FILES).chain(reports_archive::files()).chain(others)
 }
 
 fn move_entries(from: &Path, to: &Path) -> Result<()> {

@@ -1,6 +1,6 @@
 //! The files in the results from which later runs take the roster and the manual points.
 
-use super::super::write;
+use super::super::results;
 use crate::teach::grade::platform::roster::Roster;
 use anyhow::Result;
 use course_run::workspace::files;
@@ -40,10 +40,10 @@ pub fn write_roster(out: &Path, roster: Option<&Roster>) -> Result<()> {
     // The supplement may be the earlier roster, so it is saved before that is replaced.
     match roster.and_then(|roster| roster.supplement.as_ref()) {
         Some(text) => files::write(&out.join(SUPPLEMENT), text)?,
-        None => write::remove(&out.join(SUPPLEMENT))?,
+        None => results::remove(&out.join(SUPPLEMENT))?,
     }
     match roster {
         Some(roster) => files::write(&out.join(ROSTER), &roster.text),
-        None => write::remove(&out.join(ROSTER)),
+        None => results::remove(&out.join(ROSTER)),
     }
 }

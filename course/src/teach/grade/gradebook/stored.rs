@@ -1,6 +1,6 @@
 //! Reads the results of earlier runs.
 
-use super::super::write;
+use super::super::results;
 use crate::teach::grade::download::identify::{KnownClass, platform_names};
 use crate::teach::grade::download::upload::{Upload, name_of};
 use crate::teach::grade::platform::account::{StudentKey, normalized};
@@ -24,7 +24,7 @@ pub fn stored_selection(out: &Path) -> Option<String> {
 
     // If that file is missing or damaged, the latest result of a student decides.
     let mut by_time = BTreeMap::new();
-    for folder in files::entries(&out.join(write::STUDENTS)) {
+    for folder in files::entries(&out.join(results::STUDENTS)) {
         if let Some(record) = files::read_json::<NotGraded>(&folder.join(not_graded::FILE)) {
             by_time.insert(record.datetime, record.selection);
         } else if let Some(score) = files::read_json::<SubmissionScore>(&folder.join("marks.json")) {
@@ -66,7 +66,7 @@ pub fn selection_in(results: &Value) -> Option<&str> {
 /// Gives each upload without an account that of the earlier result with its name, so that a directory such as
 /// `leeanna_1001` regrades that student.
 pub fn restore_accounts(out: &Path, uploads: &mut [Upload]) {
-    let folders = files::entries(&out.join(write::STUDENTS));
+    let folders = files::entries(&out.join(results::STUDENTS));
     let by_name: BTreeMap<_, _> =
         folders.iter().map(|folder| (normalized(&name_of(folder)), folder)).collect();
     for upload in uploads.iter_mut().filter(|upload| upload.account.is_none()) {
@@ -82,7 +82,7 @@ pub fn restore_accounts(out: &Path, uploads: &mut [Upload]) {
 /// Reads each student's most recent result for exactly the selected parts from `out`. `results` holds the contents of
 /// its `results.json`.
 pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<StudentKey, SubmissionScore> {
-    let folders = files::entries(&out.join(write::STUDENTS));
+    let folders = files::entries(&out.join(results::STUDENTS));
     let mut names = platform_names(&folders, &KnownClass::default());
 
     let mut scores = Vec::new();

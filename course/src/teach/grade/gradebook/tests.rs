@@ -104,11 +104,11 @@ impl Results {
         book.prepare_results()?;
         for (upload, (_, points)) in uploads.iter().zip(points) {
             let score = self.score(upload, *points);
-            write::student(&write::student_dir(out, &upload.student), &self.selection, &score)?;
+            results::student(&results::student_dir(out, &upload.student), &self.selection, &score)?;
             book.insert(score);
         }
-        crate::teach::grade::export::class(out, &book, &book.rows())?;
-        crate::teach::grade::export::reports(out, &book, &book.rows())?;
+        crate::teach::grade::class_files::class(out, &book, &book.rows())?;
+        crate::teach::grade::class_files::reports(out, &book, &book.rows())?;
         book.warnings(&book.rows())
     }
 
@@ -148,7 +148,7 @@ fn stored_results_without_accounts_are_matched_by_the_name_of_their_upload() {
             SubmissionScore { student: name.to_owned(), account: None, ..results.score(&upload(name), 1) };
         let mut json = serde_json::to_value(old).unwrap();
         json.as_object_mut().unwrap().remove("datetime");
-        files::write(&write::student_dir(results.folder.path(), name).join("marks.json"), json.to_string())
+        files::write(&results::student_dir(results.folder.path(), name).join("marks.json"), json.to_string())
             .unwrap();
     }
     results.grade(&[("ada_LATE_1001_7_a.zip", 6)], None, None).unwrap();
@@ -170,7 +170,7 @@ fn results_without_a_standard_are_exported_until_a_newer_result_joins_them() {
         standard: Some(Standard::default()),
         ..results.score(&upload("ada_1001_5_a.zip"), 6)
     };
-    write::json(&results.folder.path().join("students/ada_1001/marks.json"), &newer).unwrap();
+    results::json(&results.folder.path().join("students/ada_1001/marks.json"), &newer).unwrap();
     results.grade(&[], None, None).unwrap();
     assert!(results.read("canvas.csv").ends_with("Possible,,,6\nada,1001,,6\n"));
     assert!(results.read("grades.csv").contains("ben_1002,01-x,,6,,\"not graded: outdated"));
@@ -215,7 +215,7 @@ fn students_who_wait_to_be_graded_are_not_listed_as_absent() {
     )
     .unwrap();
     book.prepare_results().unwrap();
-    crate::teach::grade::export::class(results.folder.path(), &book, &book.rows()).unwrap();
+    crate::teach::grade::class_files::class(results.folder.path(), &book, &book.rows()).unwrap();
 
     // The run is interrupted here, and the next one grades another student.
     results.grade(&[("boben_1003_6_a.zip", 6)], Some(CANVAS), Some("Paxos")).unwrap();
@@ -244,7 +244,7 @@ fn a_stored_result_of_a_killed_compiler_is_not_exported() {
     let error =
         "the compiler did not finish: killed by SIGKILL, possibly because the machine ran out of memory";
     marks["broken"] = serde_json::json!([{ "file": "src/a.rs", "functions": [], "error": error }]);
-    write::json(&results.folder.path().join("students/ada_1001/marks.json"), &marks).unwrap();
+    results::json(&results.folder.path().join("students/ada_1001/marks.json"), &marks).unwrap();
 
     results.grade(&[("ben_1002_6_a.zip", 2)], None, None).unwrap();
     assert!(results.read("canvas.csv").ends_with("Possible,,,6\nben,1002,,2\n"));
@@ -337,21 +337,21 @@ fn only_a_strictly_newer_result_beats_a_mark() {
     let results = Results::new();
     let out = results.folder.path();
     let ada = upload("ada");
-    let folder = write::student_dir(out, "ada");
+    let folder = results::student_dir(out, "ada");
     let mark = NotGraded {
         datetime: TIME.to_owned(),
         ..NotGraded::new(&ada, &results.selection, WAITING.to_owned())
     };
     let is_graded = || stored::scores(out, &results.selection, &Value::Null)[&ada.key()].not_graded.is_none();
-    write::not_graded(&folder, &mark).unwrap();
+    results::not_graded(&folder, &mark).unwrap();
 
     for (datetime, counts) in [("2026-06-01T14:32:00Z", false), (TIME, false), ("2026-06-01T14:32:02Z", true)]
     {
         let copied = SubmissionScore { datetime: datetime.to_owned(), ..results.score(&ada, 6) };
-        write::json(&folder.join("marks.json"), &copied).unwrap();
+        results::json(&folder.join("marks.json"), &copied).unwrap();
         assert_eq!(is_graded(), counts, "{datetime}");
     }
 
-    write::not_graded(&folder, &mark).unwrap();
+    results::not_graded(&folder, &mark).unwrap();
     assert!(!is_graded(), "a later mark should count, even if its clock is behind");
 }

@@ -1,7 +1,7 @@
 //! Lists what an instructor should check before importing the scores.
 
-use super::export::LeftOut;
 use super::feedback::Feedback;
+use super::importable::LeftOut;
 use super::{
     EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, UNSOLVED_IMPORTS, held_back, replaced,
 };

@@ -23,9 +23,9 @@ impl Results {
         let mut book = Gradebook::open(out, &self.selection, Vec::new(), None, None).unwrap();
         book.load_manual_points(None).unwrap();
         let rows = book.rows();
-        crate::teach::grade::export::class(out, &book, &rows).unwrap();
+        crate::teach::grade::class_files::class(out, &book, &rows).unwrap();
         let feedback = book.feedback(&rows);
-        let advice = write::reports_archive::write(out, &self.selection, &feedback.reports).unwrap();
+        let advice = results::reports_archive::write(out, &self.selection, &feedback.reports).unwrap();
         (warnings::about_feedback(&feedback).join("\n"), advice)
     }
 
@@ -46,7 +46,7 @@ impl Results {
     }
 
     fn edit_marks(&self, student: &str, change: impl FnOnce(&mut Value)) {
-        let path = write::student_dir(self.folder.path(), student).join("marks.json");
+        let path = results::student_dir(self.folder.path(), student).join("marks.json");
         let mut marks: Value = files::read_json(&path).unwrap();
         change(&mut marks);
         files::write(&path, marks.to_string()).unwrap();

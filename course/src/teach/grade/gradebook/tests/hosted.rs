@@ -20,7 +20,7 @@ fn matched(download: &str, index: (&str, &str), dirs: &[&str], roster: &str) -> 
     for upload in uploads::all(&zip, &KnownClass::default()).unwrap().uploads {
         let position = dirs.iter().position(|dir| upload.files[0].name == *dir).unwrap();
         let score = results.score(&upload, position as u32 + 1);
-        write::student(&write::student_dir(out, &upload.student), &results.selection, &score).unwrap();
+        results::student(&results::student_dir(out, &upload.student), &results.selection, &score).unwrap();
     }
     let roster = crate::teach::grade::platform::roster::parse::roster(roster).unwrap();
     let book = Gradebook::open(out, &results.selection, Vec::new(), Some(roster), None).unwrap();

@@ -1,15 +1,6 @@
-//! Writes the scores of a class in several formats.
+//! Writes and reads each student's result and report, in the directory of results.
 //!
 //! ```text
-//! RESULTS/table.txt        the summary table that `grade` prints
-//! RESULTS/grades.csv       one row per student
-//! RESULTS/canvas.csv       for import into Canvas, if any student has a Canvas ID
-//! RESULTS/moodle.csv       for import into Moodle, if any student has a Moodle ID
-//! RESULTS/*-reports.zip    the students' reports, for upload to Canvas or Moodle
-//! RESULTS/tests.csv        one row per student and test
-//! RESULTS/results.json     all scores and test output
-//! RESULTS/junit.xml        for tools that display JUnit reports
-//! RESULTS/exported.json    the scores that have been in canvas.csv or moodle.csv
 //! RESULTS/students/NAME/   index.html (the student's report), marks.json,
 //!                          gradescope.json, classroom50.json, github-output.txt;
 //!                          not-graded.json, which takes precedence unless marks.json is newer

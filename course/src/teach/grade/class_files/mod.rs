@@ -1,15 +1,27 @@
-//! Writes the files of a whole class from its gradebook. [`write`](super::write) lists them.
+//! Writes the files of a whole class from its gradebook.
+//!
+//! ```text
+//! RESULTS/table.txt        the summary table that `grade` prints
+//! RESULTS/grades.csv       one row per student
+//! RESULTS/canvas.csv       for import into Canvas, if any student has a Canvas ID
+//! RESULTS/moodle.csv       for import into Moodle, if any student has a Moodle ID
+//! RESULTS/*-reports.zip    the students' reports, for upload to Canvas or Moodle
+//! RESULTS/tests.csv        one row per student and test
+//! RESULTS/results.json     all scores and test output
+//! RESULTS/junit.xml        for tools that display JUnit reports
+//! RESULTS/exported.json    the scores that have been in canvas.csv or moodle.csv
+//! ```
 
 pub(crate) mod csv;
 pub(crate) mod platforms;
 pub(crate) mod table;
 
 use crate::teach::grade::gradebook::{Gradebook, history};
-use crate::teach::grade::scores::score::SubmissionScore;
-use crate::teach::grade::write::{
+use crate::teach::grade::results::{
     directory_name, json_or_remove, junit, pretty_json, remove_reports, report, reports_archive, student,
     student_dir,
 };
+use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::Result;
 use course_run::workspace::files;
 use serde_json::{Value, json};

@@ -12,7 +12,7 @@ use crate::message::{Appended, Ask, Change, Message, Poll, Reply};
 use crate::node::{Node, Output};
 use crate::reads::Reading;
 use crate::store::{Command, Expected, Op, Response, Store};
-use persistence::Acknowledgments;
+use persistence::Persistence;
 use simnet::lab::{Call, history_of};
 use simnet::linearizability::{self, Specification};
 use simnet::sim::TimedOutput;
@@ -175,7 +175,7 @@ pub struct Rules {
     /// When a read was last served from a lease.
     leased: Time,
     log_ends: LogEnds,
-    acknowledgments: Acknowledgments,
+    persistence: Persistence,
 }
 
 /// The last entry that each member's log had while the member was running.
@@ -502,14 +502,14 @@ impl Monitor<Node<Store>> for Rules {
                         coverage.reach(situation::RIVALS);
                     }
                     self.check_vote(*from, *term, *from, nodes)?;
-                    persistence::check_vote(at, *from, *term, *from, nodes)
+                    self.persistence.check_vote(at, *from, *term, *from, nodes)
                 }
                 Message::Vote { term, poll: Poll::Real | Poll::Transfer, granted: true } => {
                     self.check_vote(*from, *term, *to, nodes)?;
-                    persistence::check_vote(at, *from, *term, *to, nodes)
+                    self.persistence.check_vote(at, *from, *term, *to, nodes)
                 }
                 Message::Appended { term, result: Appended::Matches(index), .. } if from != to => {
-                    self.acknowledgments.check(at, *from, *to, *term, *index, nodes)
+                    self.persistence.check_acknowledgment(at, *from, *to, *term, *index, nodes)
                 }
                 _ => Ok(()),
             },

@@ -26,53 +26,61 @@ fn after_crash(nodes: &dyn Nodes<Node<Store>>, node: NodeId, at: Time) -> Option
     }
 }
 
-/// Checks that the vote that `voter` sends for `candidate` in `term` would survive a crash.
-pub(super) fn check_vote(
-    at: Time,
-    voter: NodeId,
-    term: u64,
-    candidate: NodeId,
-    nodes: &dyn Nodes<Node<Store>>,
-) -> Result<(), Violation> {
-    let Some(copy) = after_crash(nodes, voter, at) else { return Ok(()) };
-    // The sync of a later term may have completed together with the one that held the message back.
-    if copy.term > term || (copy.term == term && copy.vote == Some(candidate)) {
-        return Ok(());
-    }
-
-    let message = if voter == candidate {
-        "RequestVote".to_string()
-    } else {
-        format!("Vote to {}", nodes.name(candidate))
-    };
-    let expected = format!(
-        "{} has synced term {term} and its vote for {} when it sends {message}",
-        nodes.name(voter),
-        nodes.name(candidate)
-    );
-    let stored_vote = match copy.vote {
-        Some(vote) => format!("a vote for {}", nodes.name(vote)),
-        None => "no vote".to_string(),
-    };
-    let got = format!("if it crashed now, it would restart with term {} and {stored_vote}", copy.term);
-    Err(Violation::new(DURABLE, expected, got))
+/// The promises that were found to be durable. Most messages repeat one, and are not checked again.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Persistence {
+    /// The latest term in which each member's vote is durable.
+    votes: Sorted<NodeId, u64>,
+    entries: Sorted<NodeId, DurableEntries>,
 }
 
-/// A follower's promise, made in `term`, that it has the leader's entries up to `index`.
+/// A follower has stored `term`, and the entries of that term's leader up to `index`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Acknowledgment {
+struct DurableEntries {
     term: u64,
     index: u64,
 }
 
-/// Each follower's latest acknowledgment that was found to be durable. The replies to heartbeats repeat it, and are not
-/// checked again.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Acknowledgments(Sorted<NodeId, Acknowledgment>);
+impl Persistence {
+    /// Checks that the vote that `voter` sends for `candidate` in `term` would survive a crash.
+    pub fn check_vote(
+        &mut self,
+        at: Time,
+        voter: NodeId,
+        term: u64,
+        candidate: NodeId,
+        nodes: &dyn Nodes<Node<Store>>,
+    ) -> Result<(), Violation> {
+        if self.votes.contains(&(voter, term)) {
+            return Ok(());
+        }
+        let Some(copy) = after_crash(nodes, voter, at) else { return Ok(()) };
+        // The sync of a later term may have completed together with the one that held the message back.
+        if copy.term > term || (copy.term == term && copy.vote == Some(candidate)) {
+            *get_or_insert(&mut self.votes, voter, term) = term;
+            return Ok(());
+        }
 
-impl Acknowledgments {
+        let message = if voter == candidate {
+            "RequestVote".to_string()
+        } else {
+            format!("Vote to {}", nodes.name(candidate))
+        };
+        let expected = format!(
+            "{} has synced term {term} and its vote for {} when it sends {message}",
+            nodes.name(voter),
+            nodes.name(candidate)
+        );
+        let stored_vote = match copy.vote {
+            Some(vote) => format!("a vote for {}", nodes.name(vote)),
+            None => "no vote".to_string(),
+        };
+        let got = format!("if it crashed now, it would restart with term {} and {stored_vote}", copy.term);
+        Err(Violation::new(DURABLE, expected, got))
+    }
+
     /// Checks that the entries up to `index`, which `follower` acknowledges to `leader` in `term`, would survive a crash.
-    pub fn check(
+    pub fn check_acknowledgment(
         &mut self,
         at: Time,
         follower: NodeId,
@@ -81,8 +89,11 @@ impl Acknowledgments {
         index: u64,
         nodes: &dyn Nodes<Node<Store>>,
     ) -> Result<(), Violation> {
-        let acknowledgment = Acknowledgment { term, index };
-        if index > MAX_CHECKED_INDEX || self.0.contains(&(follower, acknowledgment)) {
+        let is_known = self
+            .entries
+            .iter()
+            .any(|(node, known)| *node == follower && known.term == term && known.index >= index);
+        if is_known || index > MAX_CHECKED_INDEX {
             return Ok(());
         }
         let Some(member) = member_on(nodes, follower) else { return Ok(()) };
@@ -104,7 +115,11 @@ impl Acknowledgments {
                 format!("if it crashed now, it would restart with {stored}"),
             ));
         }
-        *get_or_insert(&mut self.0, follower, acknowledgment) = acknowledgment;
+
+        // A stored log that ends in the current term is the leader's, so it covers later acknowledgments too.
+        let last = copy.log.last();
+        let known = DurableEntries { term, index: if last.term == term { last.index } else { index } };
+        *get_or_insert(&mut self.entries, follower, known) = known;
         Ok(())
     }
 }

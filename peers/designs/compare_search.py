@@ -31,6 +31,9 @@ TIMEOUT = 1800
 SAFE = {"r05", "r09", "r18", "r21", "r22", "r23", "r24", "r27", "m01", "m08", "m18", "m21", "m22"}
 # R26 needs leases with drifting clocks, which the runs of neither method have. M23 is another design.
 NOT_ENABLED = {"r26", "m23"}
+# These are narrow cases of other mistakes, such as one role or one setting, and are meant for the directed tests.
+DIRECTED = {f"r{number}" for number in range(35, 60)}
+LEFT_OUT = SAFE | NOT_ENABLED | DIRECTED
 
 
 @dataclass
@@ -70,7 +73,7 @@ def select_patches(wanted: list[str]) -> list[Path]:
     """Returns the patches with the `wanted` ids, or all that can violate safety in these runs."""
     patches = [patch for lab in LABS for patch in sorted((ROOT / lab / "bugs").glob("*.patch"))]
     if not wanted:
-        return [patch for patch in patches if bug_id(patch) not in SAFE | NOT_ENABLED]
+        return [patch for patch in patches if bug_id(patch) not in LEFT_OUT]
     unknown = set(wanted) - {bug_id(patch) for patch in patches}
     if unknown:
         sys.exit(f"labs 10 and 13 have no wrong solution {', '.join(sorted(unknown))}; use an id such as r06")
@@ -144,7 +147,7 @@ def summarize(rows: list[Row]) -> None:
 
 def check_events(rows: list[Row]) -> None:
     """Exits with an error unless the events of `rows` are the recorded ones."""
-    listed = [row for row in rows if row.bug.lower() not in SAFE | NOT_ENABLED]
+    listed = [row for row in rows if row.bug.lower() not in LEFT_OUT]
     expected = [f"{row.bug} | {row.storms.events_cell()} | {row.search.events_cell()}" for row in listed]
     recorded = EVENTS.read_text(encoding="utf-8").splitlines()
     missing = "\n".join(line for line in expected if line not in recorded)

@@ -88,7 +88,7 @@ impl Peer {
     /// Continues the join once the routing table has its first contact: starts a lookup of this node's own
     /// id, with [`Goal::Join`] (§2.3). A node in client mode skips the lookup.
     ///
-    /// Every call needs the lookup, also when the node joins again after a failed attempt or a restart, and
+    /// Any other node starts it at every call, also when it joins again after a failed attempt or a restart, and
     /// while other searches are running. The first node of a network makes this call once others have
     /// contacted it.
     pub(crate) fn found_network(&mut self, ctx: &mut Ctx<'_>) {

@@ -3,7 +3,7 @@
 mod network;
 
 use kademlia::message::Timer;
-use kademlia::{Contact, Id, Message, Node, Settings};
+use kademlia::{Contact, Id, Message, Node, Settings, Value};
 use network::{
     HOUR, SECOND, contact, expect_labeled, expect_no_violation, fire_until, id, introduce, k_closest,
     members, peer, peer_with_id, rpc_id, serve, settings, settled_network, state,
@@ -58,7 +58,7 @@ fn joining_during_a_search() -> (Solo<Node>, Vec<Sent<Message>>) {
     let (mut solo, pings) = peer(&[1], settings());
     introduce(&mut solo, far_contact());
     let client = NodeId(9);
-    solo.receive(client, Message::Get { rpc: Id::of("get"), key: Id::of("key") });
+    solo.receive(client, Message::Put { rpc: Id::of("put"), key: Id::of("key"), value: Value::Int(1) });
     (solo, pings)
 }
 

@@ -67,7 +67,7 @@ impl Receiver {
     ///   first SPM may have any number. A later one that is not newer than the previous one is ignored,
     ///   whatever it contains. Otherwise the SPM, with or without `fin`, updates the session's address, SPM
     ///   number and `ended` flag, and both edges of its window. It also cancels `Timer::SpmIsDue`, and
-    ///   restarts `Timer::Expiry` with `SESSION_TIMEOUT`; no other packet does either.
+    ///   restarts `Timer::Expiry` with `SESSION_TIMEOUT`. In an existing session, no other packet does either.
     /// - **ODATA and RDATA**: for an unknown source, starts a session at this packet. Stores the payload, and
     ///   applies the packet's `trail`, even if the packet is a duplicate.
     /// - **NCF**: confirms each listed packet, which also shows that it exists. The list may be in any order.

@@ -336,7 +336,7 @@ impl Broker {
     /// if `leaders` accepts its epoch and the sender is not this broker. Such a message proves that another
     /// broker leads, so this one steps down (`step_down`) without waiting for the lease service.
     ///
-    /// A message from this broker itself is rejected. It does not matter whether `leaders` records its epoch.
+    /// A message from this broker itself is rejected. `leaders` may record its epoch first, but need not.
     fn accepts(&mut self, by: Epoch, from: NodeId, ctx: &mut Ctx<'_>) -> bool {
         // solution: begin — Part D: filter messages by their sender
         if by == Epoch::PUBLISHER {

@@ -89,7 +89,7 @@ enum Command {
     Teach(teach::Command),
 }
 
-/// The subcommands for instructors, which are not available in a starter (a student's workspace).
+/// The subcommands for instructors, which are not available in a starter.
 const INSTRUCTOR_COMMANDS: [&str; 10] =
     ["bugs", "check", "class", "exam", "grade", "interview", "pictures", "similar", "slides", "starter"];
 

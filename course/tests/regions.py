@@ -87,7 +87,8 @@ def main() -> None:
     assert all(f"Asked to Answered at {site}" in figure.read_text() for site in sites)
     if world == "sim":
         shown = PAGE.with_name(figure.name)
-        assert figure.read_text() == shown.read_text(), f"the figure is out of date; next: cp {figure} {shown}"
+        remedy = f"next: cp {figure} {shown}"
+        assert figure.read_text() == shown.read_text(), f"the page's figure is out of date; {remedy}"
 
     trips_ms = round_trips_ms(ROOT / value_of("--import", topo), sites)
     leaders = {check_medians(world, seed, sites, trips_ms) for seed in SEEDS[world]}

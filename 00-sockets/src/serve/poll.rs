@@ -127,8 +127,8 @@ impl Connection {
     /// Answers every complete request in the decoder, in order. It appends each reply from [`House::answer`]
     /// to `unsent`, and reports [`Event::Answered`]. It performs no I/O.
     ///
-    /// Every frame is a request, even an empty one. It is passed to [`House::answer`] once, however long
-    /// `unsent` is, and is reported as answered even if it needs no reply.
+    /// Every frame within the limit is a request, even an empty one. It is passed to [`House::answer`] once,
+    /// however long `unsent` is, and is reported as answered even if it needs no reply.
     ///
     /// If a frame is too long, it appends a framed [`Reply::Malformed`] with the error's text, and stops
     /// decoding. The phase becomes `Lingering`, with that text as `why`, nothing discarded, `shut_down` false,

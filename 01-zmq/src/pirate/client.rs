@@ -70,7 +70,7 @@ impl Client {
     ///
     /// - One timeout covers a whole try: connecting, sending and receiving.
     /// - A socket may be reused only after its request was answered. Each retry uses a new one.
-    /// - A try that fails early still waits out its timeout, so that a restarting server has time to come
+    /// - A try whose connection fails still waits out its timeout, so that a restarting server has time to come
     ///   back.
     /// - `observe` gets [`Event::Asked`] after a try is sent, and [`Event::Silent`] if a try gets no reply. A
     ///   try that cannot connect is therefore `Silent` without being `Asked`.

@@ -22,7 +22,7 @@ pub fn parse(line: &str) -> Result<Option<Point>, LineError> {
 /// ```
 ///
 /// The three sections are separated by one or more spaces. Leading and trailing spaces and a final line break
-/// are ignored. Tags and fields may be in any order, and reserved names such as `_field` are accepted.
+/// are ignored. Neither tags nor fields need be sorted, and reserved names such as `_field` are accepted.
 ///
 /// # Errors
 /// - `Malformed`, with the position (from 1) of the first unexpected byte, or of the start of an invalid

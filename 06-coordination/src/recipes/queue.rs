@@ -37,7 +37,7 @@ pub fn offer(zk: &mut dyn Zk, root: &str, data: &[u8]) -> Step<()> {
 /// Items are the children of `root` whose names start with `item-`. Claiming an item atomically deletes it
 /// and creates the persistent child `taken-{me}-{item name}` with the same data. If `me` already has a claim,
 /// because it crashed or lost a reply, that item is returned instead of a new one. An item's data may be
-/// empty. `me` may contain hyphens, but no consumer's name may extend another's with one, as `a-b` extends `a`.
+/// empty. `me` may contain hyphens, but no name is another consumer's followed by a hyphen and more, as with `a` and `a-b`.
 ///
 /// # Errors
 /// Passes on any error from `zk`, except for `ConnectionLoss` and the `NoNode` that means that another

@@ -25,7 +25,7 @@ pub use starter::{is_for_instructors, without_solutions};
 /// The subcommands that are available only in the course repository, not in a starter.
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Generate a starter: a student's workspace with the solutions removed
+    /// Generate a starter: the labs without their solutions, for students to work in
     Starter(starter::Args),
     /// Grade a directory of submissions, with output for Gradescope, Classroom 50, GitHub and spreadsheets
     Grade(grade::args::Args),

@@ -56,7 +56,7 @@ impl<S: StateMachine> Replica<S> {
     /// For example, with a checkpoint every 10 operations, the one at 20 drops operations 1 to 10.
     ///
     /// The replica's own client table does not change. The checkpoint's `epoch` is view 0 of the current epoch, and never
-    /// the current view: a replica that restarts from a checkpoint takes `epoch` as its last normal view.
+    /// the current view: a replica that restarts from a checkpoint may take `epoch` as its last normal view.
     pub(crate) fn take_checkpoint(&mut self, ctx: &mut Ctx<'_, S>) {
         // solution: begin — Part E: take a checkpoint, and compact the log
         let mut clients = self.clients.clone();

@@ -168,7 +168,7 @@ impl<S: StateMachine> Member<S> {
     }
 
     /// Keeps the term and vote only in memory, by disabling `save_vote`. This is safe only if no member
-    /// crashes, as in Parts A and B.
+    /// crashes, as in the storms of Parts A and B.
     #[must_use]
     pub fn volatile(mut self) -> Self {
         self.is_volatile = true;

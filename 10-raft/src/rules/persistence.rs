@@ -15,7 +15,7 @@ use simnet::{NodeId, Nodes, Time, Violation};
 const MAX_CHECKED_INDEX: u64 = 200;
 
 /// Returns the member that `node` would be if it crashed now and lost its unsynced writes. Returns `None` for a
-/// volatile member, which never crashes, and outside the simulation.
+/// volatile member, which no storm crashes, and outside the simulation.
 fn after_crash(nodes: &dyn Nodes<Node<Store>>, node: NodeId, at: Time) -> Option<Box<Member<Store>>> {
     if member_on(nodes, node)?.is_volatile {
         return None;

@@ -35,7 +35,7 @@ HOSTILE_SCHEMAS = {
     "default": ("room:string;", 'room:string = "attic";', "has a default"),
     "extension": ("root_type", 'file_extension "\\"; fn evil() {} //";\nroot_type', "backslash"),
 }
-# A copy of the generated code in a student's module, which could replace the functions that its unsafe blocks call.
+# A copy of the generated code in a student's module, which could replace what its unsafe blocks call.
 SECOND_GENERATED_MODULE = """#[allow(unsafe_code, warnings)]
 mod copy {
     include!(concat!(env!("OUT_DIR"), "/new_generated.rs"));

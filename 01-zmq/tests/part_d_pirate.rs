@@ -397,15 +397,22 @@ async fn check_that_tries_wait_after_an_answered_request(tries: u32) {
 
     let real_start = std::time::Instant::now();
     let start = tokio::time::Instant::now();
-    let _ = waiting("the test", "the second `ask` to give up", client.ask("b", |_| {})).await;
-    let took = start.elapsed().max(real_start.elapsed());
+    let elapsed = || start.elapsed().max(real_start.elapsed());
+    let mut last_try_sent_after = None;
+    let observe = |event| {
+        if matches!(event, Event::Asked(_, tried) if tried == tries) {
+            last_try_sent_after = Some(elapsed());
+        }
+    };
+    let _ = waiting("the test", "the second `ask` to give up", client.ask("b", observe)).await;
+    // A try that times out while it connects is never sent.
+    let took = last_try_sent_after.unwrap_or_else(elapsed);
 
-    // No try follows the last one, so the check does not count its timeout.
     let minimum = timeout * (tries - 1);
     let rule = "each try that fails early waits out its timeout, on a reused socket as on a new one";
     expect_that(
         rule,
-        &format!("{minimum:?} or more for {tries} tries of {timeout:?}"),
+        &format!("{minimum:?} or more before the last of {tries} tries of {timeout:?}"),
         took >= minimum,
         took,
     );

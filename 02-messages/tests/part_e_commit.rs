@@ -406,7 +406,7 @@ fn part_e_a_decision_is_noted_and_acknowledged() {
     expect_no_timers("a participant that has decided cancels its timers", &solo);
 
     let rule = "a repeated Abort has no effect";
-    expect_sent(rule, &solo.receive(P[1], ABORT), &[]);
+    expect_sent(rule, &solo.receive(COORDINATOR, ABORT), &[]);
     expect_decisions(rule, &mut solo, &[]);
     solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_decisions("an abort after a Yes vote is durable too", &mut solo, &[Decision::Abort]);

@@ -7,7 +7,8 @@ use std::hash::Hasher;
 ///
 /// The result depends only on the arguments, so all nodes agree on it without communicating. Of 1,000 topics,
 /// each group must get its even share to within 25%. When `active` grows by one, a topic either stays in its
-/// group or moves to the new one. Rendezvous hashing with [`weight`] has these properties.
+/// group or moves to the new one, which takes topics from each of the others. Rendezvous hashing with
+/// [`weight`] has these properties.
 pub fn group_of(topic: &str, active: u32) -> u32 {
     if active <= 1 {
         return 1;

@@ -52,7 +52,7 @@ impl Search {
     ///   publisher's `alive_at` is at most its lease. A directory that has crashed loses the records of live
     ///   publishers.
     /// - A new shared publisher is subscribed to immediately. All new exclusive publishers are passed to
-    ///   `enqueue` together.
+    ///   `enqueue` together, even if there are none, so that it removes those that have lost their record.
     /// - Existing subscriptions are not renewed here, and those of other topics are not affected.
     pub fn found(
         &mut self,
@@ -93,7 +93,9 @@ impl Search {
         // solution: end
     }
 
-    /// Replaces the queued publishers of `topic` with `found`, and starts the next turn if it is due.
+    /// Replaces the queued publishers of `topic` with `found`, and starts the next turn if it is due. If it
+    /// is not due, no timer is set: unless a reply or a running timer ends the current turn, a later renewal
+    /// or directory reply does.
     ///
     /// A new reader delivers the samples of whichever publisher replies first. The queue must therefore yield
     /// the strongest publisher first, and the lower node ID among equals.

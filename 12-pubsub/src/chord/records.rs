@@ -138,7 +138,8 @@ impl Node {
     /// [`Question::Keep`] requests of at most `BATCH` records with the purpose [`Why::Copy`]. A neighbor is
     /// sent its copies only once, and `records.shared` tracks which of the current ones have been, so a
     /// former neighbor that returns is new again. When the predecessor changes, so does the range of keys
-    /// that this node owns, and all neighbors count as new.
+    /// that this node owns, and all neighbors count as new. A new incarnation of a neighbor has lost its
+    /// records, and is new too.
     pub(super) fn share(&mut self, ctx: &mut Ctx<'_>) {
         // With a replication factor of L, the keys that this node owns are stored on itself and its first L -
         // 1 successors.

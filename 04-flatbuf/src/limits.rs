@@ -36,8 +36,8 @@ pub struct Limits {
     pub longest: usize,
     /// The maximum nesting depth of tables. The root table has depth 1.
     pub depth: usize,
-    /// How many bytes the verifier may visit per byte of the buffer. It must exceed 1, because valid buffers
-    /// share vtables and strings.
+    /// How many bytes the verifier may visit per byte of the buffer. Any value is allowed, but 0 or 1
+    /// rejects some valid buffers, because they share vtables and strings.
     pub looks: usize,
 }
 

@@ -62,8 +62,8 @@ pub struct Head {
 /// | has a valid `Content-Length` | `Length` |
 /// | otherwise | `ToTheEnd` |
 ///
-/// [`Head::keep`] is true for HTTP/1.1, unless the body is `ToTheEnd` or the `Connection` header is `close`
-/// in any case.
+/// [`Head::keep`] is true for HTTP/1.1, unless the body is `ToTheEnd` or the `Connection` header is `close`,
+/// which is compared case-insensitively.
 ///
 /// # Errors
 /// - `Tls` if the bytes start like a TLS record: 0x15 or 0x16, followed by 0x03.

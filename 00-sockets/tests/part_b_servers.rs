@@ -19,9 +19,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, Tc
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use test_server::{
-    GROWING_TIMEOUTS, Peer, StopOnSuccess, TEST_TIMEOUT, TestServer, expect_full_wait, framed, request,
-};
+use test_server::{Peer, StopOnSuccess, TEST_TIMEOUT, TestServer, expect_full_wait, framed, request};
 
 const CONCURRENT_MODELS: [Model; 3] = [Model::Threads, Model::Poll, Model::Async];
 
@@ -639,42 +637,33 @@ fn part_b_a_silent_client_is_closed() {
     }
 }
 
-/// The client takes longer than the idle timeout to send one request, but each of its pauses is much shorter.
+/// The client sends the start of a request, and one more byte after half of the idle timeout. If the server reads that
+/// byte, the connection must stay open for another whole timeout. A busy machine can only make it last longer.
 fn check_that_a_slow_sender_is_not_idle(model: Model) {
-    let mut endings = Vec::new();
-    for timeout in GROWING_TIMEOUTS {
-        match ending_of_a_slow_sender(model, timeout) {
-            Ending::Done => return,
-            ending => endings.push(ending),
-        }
-    }
-
-    expect_that(
-        format!("{model}: every byte that is read restarts the idle timeout, even inside a frame"),
-        &format!("Done, with one of the idle timeouts {GROWING_TIMEOUTS:?}"),
-        false,
-        endings,
-    );
-}
-
-/// The client sends a request byte by byte, and then half-closes.
-fn ending_of_a_slow_sender(model: Model, idle_timeout: Duration) -> Ending {
-    // The payload has 8 bytes, so it takes longer than the timeout even without its header.
-    const BYTES_PER_TIMEOUT: u32 = 6;
-    let settings = Settings { patience: idle_timeout, ..Settings::default() };
+    let timeout = Duration::from_millis(500);
+    let settings = Settings { patience: timeout, ..Settings::default() };
     let bytes = request(5);
-    let (server, mut peer) = TestServer::start_after_sending(model, settings, &bytes[..1]);
+    let begun = Instant::now();
+    let (server, mut peer) = TestServer::start_after_sending(model, settings, &bytes[..HEADER]);
     let address = peer.address();
 
-    // Sending fails if the server has closed the connection, and the ending then gives the reason.
-    for &byte in &bytes[1..] {
-        if let Some(ending) = server.ending_within(address, idle_timeout / BYTES_PER_TIMEOUT) {
-            return ending;
-        }
-        let _ = peer.stream.write_all(&[byte]);
+    if server.ending_within(address, timeout / 2).is_some() {
+        // This thread was suspended until the timeout had expired, so the run proves nothing.
+        return;
     }
-    let _ = peer.stream.shutdown(Shutdown::Write);
-    server.ending(address)
+    let last_byte_at = Instant::now();
+    let written = peer.stream.write_all(&bytes[HEADER..HEADER + 1]);
+    let was_sent_in_time = written.is_ok() && begun.elapsed() < timeout * 3 / 4;
+    let ending = server.ending(address);
+    let open_for = last_byte_at.elapsed();
+
+    let rule = format!("{model}: every byte that is read restarts the idle timeout, even inside a frame");
+    expect(&rule, Ending::Silent, ending);
+    // A server that was suspended may close without reading the byte. The client then gets a reset instead of EOF.
+    let was_read = matches!(peer.stream.read(&mut [0]), Ok(0));
+    if was_sent_in_time && was_read {
+        expect_full_wait(&rule, timeout, open_for);
+    }
 }
 
 /// The client requests a reply of `reply_bytes`, half-closes, and never reads.

@@ -22,10 +22,7 @@ use std::process::Command;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
-use test_server::{
-    GROWING_TIMEOUTS, Peer, TEST_TIMEOUT, TestServer, expect_full_wait, framed, is_timeout, request,
-    timed_out,
-};
+use test_server::{Peer, TEST_TIMEOUT, TestServer, expect_full_wait, framed, is_timeout, request, timed_out};
 
 const LOCALHOST: &str = "127.0.0.1";
 const SHORT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -855,43 +852,74 @@ fn check_that_ignored_datagrams_do_not_change_the_wait(kind: &str, spoil: fn(Cou
 /// One datagram that must be ignored arrives after 3/4 of the timeout, and nothing follows. A client that gives its next
 /// receive the whole timeout waits for 7/4 of the timeout in total, however fast the machine is.
 fn check_that_only_the_remaining_time_is_waited(kind: &str, ignored: &[u8]) {
-    let mut waits = Vec::new();
-    for timeout in GROWING_TIMEOUTS {
-        let waited = wait_with_one_ignored_datagram(timeout, timeout * 3 / 4, ignored);
-        if waited < timeout * 3 / 2 {
-            return;
-        }
-        waits.push(waited);
-    }
+    let timeout = Duration::from_secs(1);
 
+    let wait = wait_with_one_ignored_datagram(timeout, timeout * 3 / 4, ignored);
+
+    // A stall lengthens the wait of a correct client too, so such a run proves nothing.
+    if wait.longest_stall > timeout / 10 {
+        return;
+    }
     expect_that(
         format!("after {kind}, the client waits only for the rest of its timeout"),
-        &format!("a wait of less than 1.5 timeouts, with one of the timeouts {GROWING_TIMEOUTS:?}"),
-        false,
-        format_args!("waits of {waits:.1?}"),
+        &format!("a wait of about {timeout:?}"),
+        wait.total < timeout * 3 / 2,
+        wait.total,
     );
 }
 
-/// Returns how long a client with a single attempt waits, if the server sends only `ignored`, after `delay`.
-fn wait_with_one_ignored_datagram(timeout: Duration, delay: Duration, ignored: &[u8]) -> Duration {
+/// How long a client has waited, and how slow the machine was meanwhile.
+struct Wait {
+    total: Duration,
+    /// The longest gap between two ticks of the test's thread, or the client's [`runnable_time`] if that is longer.
+    longest_stall: Duration,
+}
+
+/// Measures the wait of a client with a single attempt, if the server sends only `ignored`, after `delay`.
+fn wait_with_one_ignored_datagram(timeout: Duration, delay: Duration, ignored: &[u8]) -> Wait {
+    const TICK: Duration = Duration::from_millis(10);
     let socket = UdpSocket::bind(any_port()).unwrap();
     socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     let mut client = CountClient::new(LOCALHOST, socket.local_addr().unwrap().port(), timeout, 1).unwrap();
     let (results_tx, results) = channel();
+    let begun = Instant::now();
     thread::spawn(move || {
-        let begun = Instant::now();
         let counted = client.count(20);
-        let _ = results_tx.send((counted, begun.elapsed()));
+        let _ = results_tx.send((counted, runnable_time()));
     });
-
     let (_, peer) = receive_datagram("the client sends its request", &socket, &mut vec![0; LONGEST]);
-    thread::sleep(delay);
-    socket.send_to(ignored, peer).unwrap();
+
+    let mut result = Err(RecvTimeoutError::Timeout);
+    let mut total = Duration::ZERO;
+    let mut longest_gap = Duration::ZERO;
+    for _ in 0..TEST_TIMEOUT.as_millis() / TICK.as_millis() {
+        result = results.recv_timeout(TICK);
+        let previous = total;
+        total = begun.elapsed();
+        longest_gap = longest_gap.max(total - previous);
+        if !matches!(result, Err(RecvTimeoutError::Timeout)) {
+            break;
+        }
+        if previous < delay && delay <= total {
+            socket.send_to(ignored, peer).unwrap();
+        }
+    }
 
     let rule = "the client gives up if it receives only a datagram that it must ignore";
-    let (counted, waited) = expect_ok(rule, "a result", results.recv_timeout(TEST_TIMEOUT));
+    let (counted, runnable) = expect_ok(rule, "a result", result);
     expect_that(rule, "Silent", matches!(counted, Err(CountError::Silent(..))), counted);
-    waited
+    Wait { total, longest_stall: longest_gap.max(runnable) }
+}
+
+/// Returns how long the current thread has run or waited for a CPU. Only Linux reports this; elsewhere it is zero.
+fn runnable_time() -> Duration {
+    // The first two fields are those times, in nanoseconds.
+    let statistics = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
+    let mut total = Duration::ZERO;
+    for field in statistics.split_whitespace().take(2) {
+        total += Duration::from_nanos(field.parse::<u64>().unwrap_or_default());
+    }
+    total
 }
 
 /// The UDP client falls back to the next address, and gives up after a bounded number of attempts.

@@ -21,11 +21,6 @@ use std::time::Duration;
 /// How long a test waits for something that should happen. Only a failing test waits this long.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The timeouts for a check that a wrong solution fails with any timeout, and that a correct one fails only if a thread
-/// stalls for half of the timeout or more. The check uses them in order, and passes at its first success.
-pub const GROWING_TIMEOUTS: [Duration; 3] =
-    [Duration::from_millis(200), Duration::from_secs(1), Duration::from_secs(5)];
-
 /// The size of a deliberately small socket buffer. The OS may double it.
 pub const SMALL_BUFFER_BYTES: usize = 16 * 1024;
 

@@ -409,7 +409,7 @@ async fn check_that_tries_wait_after_an_answered_request(tries: u32) {
     let took = last_try_sent_after.unwrap_or_else(elapsed);
 
     let minimum = timeout * (tries - 1);
-    let rule = "each try that fails early waits out its timeout, on a reused socket as on a new one";
+    let rule = "a try whose connection fails waits out its timeout, on a reused socket as on a new one";
     expect_that(
         rule,
         &format!("{minimum:?} or more before the last of {tries} tries of {timeout:?}"),

@@ -62,6 +62,14 @@ fn check_all_samples_arrive(config: &str, broker: bool) -> Vec<String> {
     let late = with(&["subscriber", "-n", "sub2", "-T", "9"]);
     for (name, program) in ["sub1", "sub2"].into_iter().zip([early, late]) {
         let (lines, status) = finish(program);
+        if lines.iter().any(|line| line.contains("disconnected before the run had finished")) {
+            // The service starts first, so its `--within` expires first. Only its output says why it has exited.
+            let (output, status) = finish(service);
+            let got = Exited { status, output: &output };
+            panic!(
+                "rule broken: the discovery service answers {name} before it exits\n  expected: a last response\n  got: {got:?}"
+            );
+        }
         let rule =
             "a subscriber to all topics receives every sample (2 publishers × 4 topics × 25 measurements)";
         let heard = format!("{name} received 200 samples and missed 0");

@@ -88,6 +88,13 @@ impl DiscoveryServer {
             self.log_progress(&mut log);
         }
         self.wait_for_disconnects(&mut log).await;
+        if !self.envelopes.is_empty() {
+            // `LINGER` has expired, but on a busy machine the last responses may still be in the socket's queue or in
+            // the relay. Exiting would discard them. The relay disconnects a client that does not read.
+            drop(self.router);
+            let time_left = limit.deadline().saturating_duration_since(tokio::time::Instant::now());
+            let _ = self.inbound.finish(time_left).await;
+        }
         match self.discovery.failure() {
             Some(why) => Err(ShellError::Failed(why.to_string())),
             None => Ok(()),
@@ -195,7 +202,7 @@ impl DiscoveryServer {
         }
     }
 
-    /// Waits until all clients have disconnected, because dropping the socket would discard unsent responses.
+    /// Answers late requests until all clients have disconnected, or `LINGER` has expired.
     async fn wait_for_disconnects(&mut self, log: &mut impl FnMut(String)) {
         let linger = tokio::time::sleep(LINGER);
         tokio::pin!(linger);

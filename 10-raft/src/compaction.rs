@@ -21,7 +21,16 @@ impl<S: StateMachine> Member<S> {
     ///
     /// No sync waits for the write. That is safe only for a snapshot of the member's own log, which recovery
     /// can compute again, and not for one that the leader has sent.
+    ///
+    /// # Panics
+    /// Panics for such a snapshot. A simulation writes at once, so no crash there would reveal the mistake.
     pub(crate) fn save_image_in_background(&self, ctx: &mut Ctx<'_, S>) {
+        assert!(
+            !self.lacks_incoming_entries,
+            "the leader's snapshot up to index {} is saved in the background, so a real member would \
+             acknowledge it before it is on disk; call `save_image` instead",
+            self.image.last.index
+        );
         let base = self.log.base();
         let (_, base_config) = self.log.config_at(base.index);
         let entries = self.log.from(base.index + 1, usize::MAX);

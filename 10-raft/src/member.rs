@@ -128,6 +128,8 @@ pub struct Member<S: StateMachine> {
     pub(crate) lost: Position,
     /// The snapshot that is being received: its last included entry, and the bytes so far.
     pub(crate) incoming: Option<(Position, Vec<u8>)>,
+    /// Whether the running handler has received a part of a snapshot whose entries the log does not have.
+    pub(crate) lacks_incoming_entries: bool,
     /// The state that only a deployed service needs. No task uses it.
     pub(crate) deployment: Deployment<S>,
 }
@@ -155,6 +157,7 @@ impl<S: StateMachine> Member<S> {
             has_served: false,
             lost: Position::default(),
             incoming: None,
+            lacks_incoming_entries: false,
             deployment: Deployment::default(),
         }
     }
@@ -270,7 +273,9 @@ impl<S: StateMachine> Member<S> {
             }
             Message::InstallSnapshot { term, round, last, offset, bytes, done } => {
                 if self.follow(from, term, round, ctx) {
+                    self.lacks_incoming_entries = self.log.term_at(last.index) != Some(last.term);
                     self.take_part(from, round, last, (offset, bytes, done), ctx);
+                    self.lacks_incoming_entries = false;
                 }
             }
             Message::SnapshotNext { term, round, last, offset } => {

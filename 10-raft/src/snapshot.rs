@@ -145,8 +145,8 @@ impl<S: StateMachine> Member<S> {
     /// `log.base()` is then `image.last`.
     ///
     /// Afterward, `service`, `commit` and `image` reflect the snapshot, and [`save_image`](Self::save_image)
-    /// has made the new snapshot and log durable. `save_image_in_background` is not enough, although no simulation
-    /// shows the difference: a real member would send its reply before the snapshot is on disk.
+    /// has made the new snapshot and log durable. Do not call `save_image_in_background`: a real member
+    /// would then send its reply before the snapshot is on disk.
     ///
     /// # Panics
     /// May panic if [`disk::open`] cannot decode the snapshot.

@@ -1,11 +1,12 @@
-//! After a run has failed, the discovery service keeps answering for a moment. A REQ client needs this,
-//! because it discards responses that arrive before its request.
+//! How the discovery service and its clients end a run that has failed.
 
 mod harness;
 mod raw;
 
 use harness::run_test;
 use raw::Raw;
+use std::process::Command;
+use zeromq::{RouterSocket, Socket, SocketRecv};
 use zmq::middleware::config::Dissemination;
 use zmq::middleware::discovery::Expected;
 use zmq::middleware::message::{
@@ -13,6 +14,7 @@ use zmq::middleware::message::{
 };
 use zmq::middleware::shell::DiscoveryServer;
 use zmq::middleware::topic::Topic;
+use zmq::test_process::TestProcess;
 
 fn endpoint(port: u16) -> Endpoint {
     Endpoint { address: "127.0.0.1".to_string(), port }
@@ -33,6 +35,7 @@ async fn answer(peer: &mut Raw) -> Answered {
     from_bytes("an answer", frames.last().expect("a frame")).expect("an answer")
 }
 
+/// A REQ client needs this, because it discards responses that arrive before its request.
 #[test]
 fn discovery_answers_a_late_request_with_the_reason_why_the_run_failed() {
     run_test(async {
@@ -58,5 +61,23 @@ fn discovery_answers_a_late_request_with_the_reason_why_the_run_failed() {
         assert_eq!(answer(&mut stays).await, Answered { number: 2, response: reported.response });
         drop(stays);
         assert!(served.await.unwrap().is_err(), "the run should fail, because a participant left early");
+    });
+}
+
+#[test]
+fn participant_exits_if_the_service_dies_before_its_first_response() {
+    run_test(async {
+        let mut service = RouterSocket::new();
+        let bound = zmq::endpoint::bind(&mut service, "tcp://127.0.0.1:0").await.unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_zmq"));
+        command.args(["middleware", "subscriber", "-n", "sub", "--within", "20"]);
+        let subscriber = TestProcess::spawn(command.args(["-d", bound.trim_start_matches("tcp://")]));
+
+        service.recv().await.unwrap();
+        drop(service);
+
+        let (lines, status) = tokio::task::spawn_blocking(|| subscriber.finish()).await.unwrap();
+        assert!(lines.iter().any(|line| line.contains("disconnected before the run had")), "{lines:?}");
+        assert_eq!(status, 2);
     });
 }

@@ -118,9 +118,7 @@ impl Sockets {
                 let answer = frames.last().map(|frame| &frame[..]).unwrap_or_default();
                 Ok(from_bytes::<Answered>("a response of the discovery service", answer).map(Event::Answered))
             }
-            Some(SocketEvent::Disconnected(_)) = events.next() => {
-                Err(ShellError::DiscoveryGone(self.discovery.clone()))
-            }
+            () = disconnection(events) => Err(ShellError::DiscoveryGone(self.discovery.clone())),
             message = subscription => Ok(match message {
                 Ok(message) => subscribed_to(&message),
                 // A subscriber that disconnects in the middle of a message must not stop the publisher.
@@ -132,6 +130,16 @@ impl Sockets {
             }),
         }
     }
+}
+
+/// Waits until the socket that reports `events` has lost its peer.
+async fn disconnection(events: &mut Events) {
+    while let Some(event) = events.next().await {
+        if let SocketEvent::Disconnected(_) = event {
+            return;
+        }
+    }
+    pending().await
 }
 
 /// Parses a subscription as an XPUB receives it: the byte 1, followed by the topic.

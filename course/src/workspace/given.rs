@@ -360,7 +360,7 @@ pub fn given_files(originals: &Path, lab: &Lab) -> Result<BTreeSet<String>> {
 fn affects_tests(file: &str, code: &str) -> bool {
     let (directory, _) = file.split_once('/').unwrap_or_default();
     if file.ends_with(".rs")
-        || ["Cargo.toml", "lab.toml"].contains(&file)
+        || ["Cargo.toml", "Cargo.lock", "lab.toml"].contains(&file)
         || ["src", "tests"].contains(&directory)
     {
         return true;

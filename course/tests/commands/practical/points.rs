@@ -111,6 +111,17 @@ fn changed_schema_gets_a_warning_and_is_restored() {
 }
 
 #[test]
+fn changed_lock_file_gets_a_warning() {
+    let course = course(0);
+    let lock_file = "01-counter/tool/Cargo.lock";
+    course.course(&["test", "01", "--part", "practical"]).expect(3, &[]);
+    let starter = course.starter();
+    starter.write(lock_file, &(starter.read(lock_file) + "# An edit.\n"));
+
+    expect_both(&starter, 1, &["grading discards these changes", lock_file]);
+}
+
+#[test]
 fn finished_practical_shows_its_points_and_leads_to_no_solved_part() {
     let course = course(3);
     let starter = Fixture::empty();

@@ -42,7 +42,7 @@ fn ignored_among(paths: &BTreeSet<String>, out: &Path) -> Option<BTreeSet<String
     git.current_dir(out);
     // The repository is inside `out`, because a user's settings can depend on its place.
     let scratch = tempfile::tempdir_in(out).ok()?;
-    if !out.join(".git").exists() {
+    if !is_in_repository(out) {
         Command::new("git").args(["init", "--quiet"]).arg(scratch.path()).output().ok()?;
         git.arg("--git-dir").arg(scratch.path().join(".git")).args(["--work-tree", "."]);
     }
@@ -52,6 +52,17 @@ fn ignored_among(paths: &BTreeSet<String>, out: &Path) -> Option<BTreeSet<String
     list.rewind().ok()?;
     let output = git.args(["check-ignore", "-z", "--stdin"]).stdin(list).output().ok()?;
     Some(String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(str::to_owned).collect())
+}
+
+/// Returns whether `out` is a repository, or a directory of one that does not ignore it as a whole.
+fn is_in_repository(out: &Path) -> bool {
+    const NOT_IGNORED: i32 = 1;
+
+    if out.join(".git").exists() {
+        return true;
+    }
+    let check = Command::new("git").args(["check-ignore", "."]).current_dir(out).output();
+    check.is_ok_and(|output| output.status.code() == Some(NOT_IGNORED))
 }
 
 /// Shortens the list `ignored` by naming each directory in `out` that has only such files.

@@ -108,6 +108,24 @@ fn starter_names_exactly_the_files_that_git_would_ignore() {
     assert_eq!(left_out_after(&generate(&["--update"])), "01-counter/tests/private.txt\n");
 }
 
+#[test]
+fn starter_inside_another_repository_follows_its_ignore_file() {
+    let course = Fixture::new();
+    let repository = Fixture::empty();
+    repository.write(".gitignore", "lab.toml\n/drafts\n");
+    fixture::shell(repository.root(), "git init -q").expect(0, &[]);
+    let generate =
+        |directory: &str| course.course(&["starter", repository.path(directory).to_str().unwrap()]);
+
+    let published = generate("labs");
+    let command = published.expect(0, &["your git settings ignore"]).stdout.lines().last().unwrap();
+    let script = format!("git add . && {command} && git ls-files --others -x target");
+    assert_eq!(fixture::shell(repository.root(), &script).expect(0, &[]).stdout, "");
+
+    let draft = generate("drafts");
+    assert!(!draft.expect(0, &[]).stdout.contains("your git settings"), "{}", draft.stdout);
+}
+
 /// Passes `output` to `score`.
 fn score(workspace: &Fixture, output: &str, variables: &[(&str, &str)]) -> CommandOutput {
     workspace.write("output.txt", output);

@@ -10,6 +10,7 @@ The script needs Python 3.11, Linux namespaces, and the software of those tests 
 
 from __future__ import annotations
 
+import csv
 import json
 import re
 import shlex
@@ -27,6 +28,8 @@ from shared_starter import WORKSPACE
 SCRATCH = ROOT / "target" / "practicals-graded"
 # The practicals share a build directory, and thus the builds of their common dependencies.
 BUILDS = ROOT / "target" / "starter-practicals"
+# The students of a class get consecutive Canvas IDs, starting with this one.
+FIRST_CANVAS_ID = 1001
 # The flags that `grade` needs for a practical.
 GRADE_FLAGS = {"07": ["--no-sandbox"]}
 # Edits of lab 04's schema that would read a file or bring in code, each with the reason for its refusal.
@@ -150,7 +153,7 @@ def check_solved_with_test(lab: Lab) -> None:
 
 
 def save_archive(lab: Lab, student: str, points: int | None) -> Result:
-    """Saves the archive of `submit` and the points that it promises, which must be `points` if given."""
+    """Saves the archive of `submit` as Canvas names it, and the promised points: `points`, if given."""
     submitted = run(f"cargo course submit {lab.number}:practical", WORKSPACE)
     score = re.search(rf"earns (\d+) of {max_points(lab)} points", submitted.output)
     if submitted.status != 0 or score is None or points not in (None, int(score[1])):
@@ -158,9 +161,10 @@ def save_archive(lab: Lab, student: str, points: int | None) -> Result:
     uploads = SCRATCH / lab.number / "uploads"
     uploads.mkdir(parents=True, exist_ok=True)
     archive = WORKSPACE / "target" / "submit" / f"{lab.directory}-practical.zip"
-    shutil.copyfile(archive, uploads / f"{student}.zip")
+    canvas_id = FIRST_CANVAS_ID + len(list(uploads.iterdir()))
+    shutil.copyfile(archive, uploads / f"{student}_{canvas_id}_5{canvas_id}_{archive.name}")
     with (uploads.parent / "promised.txt").open("a", encoding="utf-8") as promised:
-        print(student, score[1], file=promised)
+        print(student, canvas_id, score[1], file=promised)
     return submitted
 
 
@@ -197,12 +201,17 @@ def check_grades(lab: Lab) -> None:
     run(shlex.join(["cargo", "course", "grade", str(base / "uploads"), *flags]), ROOT).expect()
     print(f"     `grade` takes {time.monotonic() - start:.0f} s, with its build")
 
+    with (base / "results/canvas.csv").open(encoding="utf-8-sig", newline="") as export:
+        exported = {canvas_id: points for _, canvas_id, _, points in csv.reader(export)}
     for line in (base / "promised.txt").read_text(encoding="utf-8").splitlines():
-        student, promised = line.split()
-        marks = json.loads((base / f"results/students/{student}/marks.json").read_text(encoding="utf-8"))
+        student, canvas_id, promised = line.split()
+        results = base / f"results/students/{student}_{canvas_id}"
+        marks = json.loads((results / "marks.json").read_text(encoding="utf-8"))
         print(f"     {student}: {marks['points']} points, in {marks['millis'] / 1000:.1f} s")
         if marks["points"] != int(promised):
             raise Failure(f"`submit` gave {student} {promised} points, but `grade` gave {marks['points']}")
+        if exported.get(canvas_id) != promised:
+            raise Failure(f"`submit` gave {student} {promised} points, but canvas.csv has {exported}")
         if student in hostile and hostile[student][2] not in str(marks["broken"]):
             raise Failure(f"`grade` did not refuse the schema of {student}: {marks['broken']}")
 

@@ -136,7 +136,7 @@ pub fn run_tests(checkout: &Checkout, settings: &Settings, clock: Clock) -> Resu
     let is_cut_off = results.iter().any(|result| result.verdict == Verdict::NotRun);
     if is_cut_off && deadline.own_time * MAX_SLOWDOWN < deadline.test_time {
         bail!(
-            "the job's {} s were used up, mostly by waiting for the runner, so nothing was graded; next: run the job again, or on a faster runner",
+            "the total of {} s was used up, mostly by waiting for a busy machine, so nothing was graded; next: grade again, or on a faster machine",
             settings.total.as_secs()
         );
     }

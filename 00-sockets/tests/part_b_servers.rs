@@ -648,7 +648,9 @@ fn check_that_a_slow_sender_is_not_idle(model: Model) {
     let address = peer.address();
 
     if server.ending_within(address, timeout / 2).is_some() {
-        // This thread was suspended until the timeout had expired, so the run proves nothing.
+        // A correct server gets here only if this thread was suspended until the timeout had expired.
+        let rule = format!("{model}: a connection stays open for the whole idle timeout");
+        expect_full_wait(&rule, timeout, begun.elapsed());
         return;
     }
     let last_byte_at = Instant::now();

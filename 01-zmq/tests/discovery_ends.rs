@@ -6,13 +6,14 @@ mod raw;
 use harness::run_test;
 use raw::Raw;
 use std::process::Command;
+use tokio::task::JoinHandle;
 use zeromq::{RouterSocket, Socket, SocketRecv};
 use zmq::middleware::config::Dissemination;
 use zmq::middleware::discovery::Expected;
 use zmq::middleware::message::{
     Answered, Asked, Endpoint, Registrant, Request, Response, Role, UNASKED, from_bytes, to_bytes,
 };
-use zmq::middleware::shell::DiscoveryServer;
+use zmq::middleware::shell::{DiscoveryServer, ShellError};
 use zmq::middleware::topic::Topic;
 use zmq::test_process::TestProcess;
 
@@ -35,25 +36,46 @@ async fn answer(peer: &mut Raw) -> Answered {
     from_bytes("an answer", frames.last().expect("a frame")).expect("an answer")
 }
 
+fn ask(number: u32, request: Request) -> Vec<u8> {
+    to_bytes(&Asked { number, request })
+}
+
+/// Starts a service whose subscriber leaves after registering. Returns the service's task, and the publisher's REQ.
+async fn start_a_run_that_fails() -> (JoinHandle<Result<(), ShellError>>, Raw) {
+    let expected = Expected { publishers: 1, subscribers: 1, dissemination: Dissemination::Direct };
+    let (service, port) = DiscoveryServer::open(&endpoint(0), expected).await.unwrap();
+    let served = tokio::spawn(service.serve(None, |_| {}));
+    let at = format!("tcp://127.0.0.1:{port}");
+
+    let mut stays = Raw::connect(&at).await;
+    stays.handshake("REQ").await;
+    stays.send(&[b"", &ask(1, register(Role::Publisher))]).await;
+    assert_eq!(answer(&mut stays).await, Answered { number: 1, response: Response::Registered });
+    let mut goes = Raw::connect(&at).await;
+    goes.handshake("DEALER").await;
+    goes.send(&[&ask(1, register(Role::Subscriber))]).await;
+    assert_eq!(answer(&mut goes).await.response, Response::Registered);
+    drop(goes);
+    (served, stays)
+}
+
+#[test]
+fn discovery_exits_after_its_last_response_although_a_client_stays_connected() {
+    run_test(async {
+        let (served, mut stays) = start_a_run_that_fails().await;
+
+        assert!(served.await.unwrap().is_err(), "the run should fail, because a participant left early");
+
+        assert_eq!(answer(&mut stays).await.number, UNASKED);
+        assert_eq!(stays.recv().await, None);
+    });
+}
+
 /// A REQ client needs this, because it discards responses that arrive before its request.
 #[test]
 fn discovery_answers_a_late_request_with_the_reason_why_the_run_failed() {
     run_test(async {
-        let expected = Expected { publishers: 1, subscribers: 1, dissemination: Dissemination::Direct };
-        let (service, port) = DiscoveryServer::open(&endpoint(0), expected).await.unwrap();
-        let served = tokio::spawn(service.serve(None, |_| {}));
-        let at = format!("tcp://127.0.0.1:{port}");
-        let ask = |number, request| to_bytes(&Asked { number, request });
-
-        let mut stays = Raw::connect(&at).await;
-        stays.handshake("REQ").await;
-        stays.send(&[b"", &ask(1, register(Role::Publisher))]).await;
-        assert_eq!(answer(&mut stays).await, Answered { number: 1, response: Response::Registered });
-        let mut goes = Raw::connect(&at).await;
-        goes.handshake("DEALER").await;
-        goes.send(&[&ask(1, register(Role::Subscriber))]).await;
-        assert_eq!(answer(&mut goes).await.response, Response::Registered);
-        drop(goes);
+        let (served, mut stays) = start_a_run_that_fails().await;
 
         let reported = answer(&mut stays).await;
         assert_eq!(reported.number, UNASKED, "{reported:?}");

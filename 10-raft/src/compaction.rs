@@ -23,7 +23,8 @@ impl<S: StateMachine> Member<S> {
     /// can compute again, and not for one that the leader has sent.
     ///
     /// # Panics
-    /// Panics for such a snapshot. A simulation writes at once, so no crash there would reveal the mistake.
+    /// Panics for a leader's snapshot whose last entry the log did not have. A simulation writes at once, so
+    /// no crash there would reveal that mistake.
     pub(crate) fn save_image_in_background(&self, ctx: &mut Ctx<'_, S>) {
         assert!(
             !self.lacks_incoming_entries,

@@ -178,7 +178,7 @@ fn write_scratch_copy(workspace: &Workspace, lab: &Lab, packed: &Tree, scratch: 
         let file = tree::read_file(&given.root.join(&path))?;
         copy.insert(path, file);
     }
-    copy.extend(tree::read_existing(&workspace.root, ["Cargo.lock", &lab.file("Cargo.lock")])?);
+    copy.extend(tree::read_existing(&workspace.root, ["Cargo.lock"])?);
 
     let original = Folder { path: given.root.join(&lab.folder.name), ..lab.folder.clone() };
     let imports = lab::with_imports(&given, &[original])?;

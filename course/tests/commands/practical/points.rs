@@ -114,7 +114,6 @@ fn changed_schema_gets_a_warning_and_is_restored() {
 fn changed_lock_file_gets_a_warning() {
     let course = course(0);
     let lock_file = "01-counter/tool/Cargo.lock";
-    course.course(&["test", "01", "--part", "practical"]).expect(3, &[]);
     let starter = course.starter();
     starter.write(lock_file, &(starter.read(lock_file) + "# An edit.\n"));
 

@@ -6,6 +6,7 @@ use harness::unused_port;
 use serde_json::Value;
 use simnet::rule::{expect, expect_that};
 use std::process::Command;
+use tempfile::TempDir;
 use zmq::test_process::TestProcess;
 
 const CONFIG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/config.ini");
@@ -39,15 +40,20 @@ fn discovery(args: &[&str]) -> (TestProcess, String) {
     (process, address.expect("the line contains the address").to_string())
 }
 
-/// Writes a temporary configuration file, and returns its path.
-fn config(name: &str, text: &str) -> String {
-    let path = format!("{}/{name}.ini", env!("CARGO_TARGET_TMPDIR"));
+/// Creates a directory for one test, so that no other run of that test overwrites a file that a program is reading.
+fn private_dir() -> TempDir {
+    tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("the temporary directory should be writable")
+}
+
+/// Writes the file `name` in `dir`, and returns its path.
+fn write_file(dir: &TempDir, name: &str, text: &str) -> String {
+    let path = format!("{}/{name}", dir.path().display());
     std::fs::write(&path, text).expect("the temporary directory should be writable");
     path
 }
 
-fn broker_config(name: &str) -> String {
-    config(name, "[Discovery]\nStrategy=Centralized\n[Dissemination]\nStrategy=Broker\n")
+fn broker_config(dir: &TempDir) -> String {
+    write_file(dir, "broker.ini", "[Discovery]\nStrategy=Centralized\n[Dissemination]\nStrategy=Broker\n")
 }
 
 /// Checks that two subscribers receive every sample of two publishers, whether they start before or after
@@ -119,7 +125,8 @@ fn part_f_direct_programs_lose_nothing_at_the_start_nor_the_end() {
 /// With six programs, including a broker, two subscribers each receive all 200 samples.
 #[test]
 fn part_f_through_a_broker_programs_lose_nothing_either() {
-    check_all_samples_arrive(&broker_config("broker"), true);
+    let dir = private_dir();
+    check_all_samples_arrive(&broker_config(&dir), true);
 }
 
 /// The publisher's `-f` flag must accept a fractional frequency, such as 2.5 measurements per second.
@@ -166,7 +173,9 @@ fn part_f_what_is_wrong_gets_one_line() {
     refused(&["publisher", "-f", "0", "-c", CONFIG], &["`0`", "0.25"]);
     refused(&["subscriber", "-d", "somewhere", "-c", CONFIG], &["`somewhere`", "HOST:PORT"]);
     refused(&["subscriber", "-c", "/there/is/no.ini"], &["/there/is/no.ini", "-c"]);
-    let wrong = config("wrong", "[Discovery]\nStrategy=Centralized\n[Dissemination]\nStategy=Broker\n");
+    let dir = private_dir();
+    let wrong =
+        write_file(&dir, "wrong.ini", "[Discovery]\nStrategy=Centralized\n[Dissemination]\nStategy=Broker\n");
     refused(&["discovery", "-p", "0", "-c", &wrong], &["wrong.ini, line 4", "Stategy"]);
     let (_taken, address) = unused_port();
     refused(
@@ -179,7 +188,7 @@ fn part_f_what_is_wrong_gets_one_line() {
     service.wait_for("pub1 has registered");
     refused(&["publisher", "-n", "pub1", "-p", "0", "-d", &at, "-c", CONFIG], &["pub1 is taken", "-n"]);
     refused(&["broker", "-p", "0", "-d", &at, "-c", CONFIG], &["0 of 0 brokers"]);
-    let other = broker_config("other");
+    let other = broker_config(&dir);
     refused(&["subscriber", "-d", &at, "-c", &other], &["config.ini says Direct", "Broker"]);
     service.wait_for("refused: the discovery's config.ini says Direct");
 }
@@ -212,14 +221,13 @@ fn part_f_when_one_dies_the_others_are_told() {
 /// The invariants also hold with real processes, with and without a broker.
 #[test]
 fn part_f_the_local_world_keeps_the_rules() {
-    let dir = env!("CARGO_TARGET_TMPDIR");
+    let dir = private_dir();
     for dissemination in ["Direct", "Broker"] {
-        let experiment = format!("{dir}/local-{dissemination}.json");
         // The limit allows for a busy machine, and is below the lab's `longest_wait`.
         let roles = format!(
             r#"{{"limit":"20s","roles":{{"dissemination":"{dissemination}","frequency":"100","publisher_topics":9}}}}"#
         );
-        std::fs::write(&experiment, roles).expect("the temporary directory should be writable");
+        let experiment = write_file(&dir, "local.json", &roles);
         let output = Command::new(env!("CARGO_BIN_EXE_zmq"))
             .args(["run", "--on", "local", "--json", "--experiment", &experiment])
             .output()

@@ -91,8 +91,9 @@ fn part_d_what_is_wrong_gets_one_line_and_status_2() {
 /// In `run --on local`, two subscribers receive every sample.
 #[test]
 fn part_d_the_local_world_hears_every_sample() {
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("the directory should be writable");
+    let experiment = &format!("{}/local.toml", dir.path().display());
     // The limit allows for a busy machine, and is below the lab's `longest_wait`.
-    let experiment = concat!(env!("CARGO_TARGET_TMPDIR"), "/flatbuf-local.toml");
     std::fs::write(experiment, "limit = \"30s\"\n").expect("the temporary directory should be writable");
     let args = ["run", "--on", "local", "--experiment", experiment, "--seed", "3", "--json"];
     let (output, status) = program::start(&args).finish();

@@ -115,7 +115,7 @@ fn changed_lock_file_gets_a_warning() {
     let course = course(0);
     let lock_file = "01-counter/tool/Cargo.lock";
     let starter = course.starter();
-    starter.write(lock_file, &(starter.read(lock_file) + "# An edit.\n"));
+    starter.write(lock_file, &starter.read(lock_file).replace("version = 4", "version = 3"));
 
     expect_both(&starter, 1, &["grading discards these changes", lock_file]);
 }

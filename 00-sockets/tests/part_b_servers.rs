@@ -651,6 +651,7 @@ fn check_that_a_slow_sender_is_not_idle(model: Model) {
         // A correct server gets here only if this thread was suspended until the timeout had expired.
         let rule = format!("{model}: a connection stays open for the whole idle timeout");
         expect_full_wait(&rule, timeout, begun.elapsed());
+        report_unchecked_slow_sender(model);
         return;
     }
     let last_byte_at = Instant::now();
@@ -665,7 +666,15 @@ fn check_that_a_slow_sender_is_not_idle(model: Model) {
     let was_read = matches!(peer.stream.read(&mut [0]), Ok(0));
     if was_sent_in_time && was_read {
         expect_full_wait(&rule, timeout, open_for);
+    } else {
+        report_unchecked_slow_sender(model);
     }
+}
+
+fn report_unchecked_slow_sender(model: Model) {
+    eprintln!(
+        "partly skipped on this machine: it did not check that a byte restarts the idle timeout of {model}, because the server did not read the byte in time"
+    );
 }
 
 /// The client requests a reply of `reply_bytes`, half-closes, and never reads.

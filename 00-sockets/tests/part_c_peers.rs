@@ -858,6 +858,10 @@ fn check_that_only_the_remaining_time_is_waited(kind: &str, ignored: &[u8]) {
 
     // A stall lengthens the wait of a correct client too, so such a run proves nothing.
     if wait.longest_stall > timeout / 10 {
+        eprintln!(
+            "partly skipped on this machine: it did not check the wait after {kind}, because a thread stalled for {:.1?}",
+            wait.longest_stall
+        );
         return;
     }
     expect_that(

@@ -55,18 +55,20 @@ fn each_repair_keeps_its_own_copy() {
 
 #[test]
 #[cfg(unix)]
-fn repair_needs_no_space_for_a_copy() {
+fn repair_without_space_for_a_copy_is_refused() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    write_damaged_journal(directory);
-    let storage = open(directory);
+    let original = write_damaged_journal(directory);
+    let mut storage = open(directory);
     // The journal becomes sparse, so it is as large as the free space without using any.
     let disk = rustix::fs::statvfs(directory).unwrap();
     let journal = File::options().write(true).open(directory.join("journal")).unwrap();
     journal.set_len(disk.f_bavail * disk.f_frsize).unwrap();
 
-    repair(storage);
+    let error = storage.commit(vec![Write::Checkpoint { state: b"repaired".to_vec() }]).unwrap_err();
 
-    assert_eq!(open(directory).damage(), None);
+    assert!(error.to_string().contains("too little space"), "{error}");
+    journal.set_len(original.len() as u64).unwrap();
+    assert_eq!(fs::read(directory.join("journal")).unwrap(), original);
     assert!(!directory.join("journal.damaged").exists());
 }

@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 /// | `journal.next` | the output file of the next compaction; exists while the directory is open |
 /// | `journal.damaged`, `journal.damaged.2`, … | the journal as it was before each repair; a node never reads, replaces or deletes these |
 /// | `cluster.json` | the [cluster](crate::local::cluster) of a manually started node |
+/// | `starts.json` | the starts of such a node and of its peers, which reveal an old copy of the directory |
 /// | `reserve` | [disk space](super::disk_space) for the journal when the disk is full; optional |
 ///
 /// The sync marker is in a separate file so that it can reveal a journal that was truncated or replaced by an
@@ -294,9 +295,12 @@ impl Medium for Folder {
             Ok(()) => warn(format_args!(
                 "kept a copy of the damaged journal in {shown}; next: delete it once the cluster has all of its data"
             )),
-            Err(error) if disk_space::is_lack_of_space(&error) => warn(format_args!(
-                "warning: repairing the journal without a copy, because the disk has too little space for {shown}"
-            )),
+            // The journal may have the only copy of some entries, which the repair would discard.
+            Err(error) if disk_space::is_lack_of_space(&error) => {
+                return Err(io::Error::other(format!(
+                    "the journal is damaged, and the disk has too little space to keep it as {shown} before the repair; next: free twice the journal's size plus 1 MiB, or move the directory to another disk and start on an empty one"
+                )));
+            }
             Err(error) => return Err(error),
         }
         Ok(())

@@ -135,14 +135,13 @@ fn count_accepts_any_line_ending_and_encoding() {
         ("crlf", b"one two\r\ntwo\r\n"),
         ("bom", b"\xef\xbb\xbfone\ntwo"),
         ("utf16", b"\xff\xfeo\0n\0e\0"),
-        ("latin1", b"caf\xe9 one"),
         ("empty", b""),
         // This would be a single line above the limit if a lone CR did not end a line.
         ("cr", long_file.as_bytes()),
     ]);
-    let mut count = workspace.count("crlf bom utf16 latin1 empty cr --output counts");
-    count.expect_exit_with(0, "latin1 is not valid UTF-8");
-    assert_eq!(workspace.read("counts").unwrap(), "caf\u{fffd} 1\ncr 400000\none 4\ntwo 3\nx 1\n");
+    let mut count = workspace.count("crlf bom utf16 empty cr --output counts");
+    count.expect_exit(0);
+    assert_eq!(workspace.read("counts").unwrap(), "cr 400000\none 3\ntwo 3\nx 1\n");
 
     workspace.count("empty --output counts --workers 1").expect_exit(0);
     assert_eq!(workspace.read("counts").unwrap(), "");
@@ -151,10 +150,19 @@ fn count_accepts_any_line_ending_and_encoding() {
 #[test]
 fn count_refuses_bad_input_before_it_starts() {
     let long_line = format!("short\r\n{}", "x".repeat(1_000_001));
-    let workspace = Workspace::with(&[("good", b"word"), ("long", long_line.as_bytes())]);
+    let workspace = Workspace::with(&[
+        ("good", b"word"),
+        ("long", long_line.as_bytes()),
+        ("latin1", b"one\ncaf\xe9 caf\xe8"),
+        ("surrogate", b"\xff\xfeo\0\0\xd8n\0"),
+        ("truncated", b"\xff\xfeo\0n"),
+    ]);
     fs::File::create(workspace.0.path().join("huge")).unwrap().set_len(250_000_000).unwrap();
     let cases = [
         ("good missing --output counts", "could not read missing"),
+        ("good latin1 --output counts", "latin1: line 2 has the byte 0xe9, which is not UTF-8"),
+        ("good surrogate --output counts", "surrogate: it is not valid UTF-16"),
+        ("good truncated --output counts", "truncated: it is not valid UTF-16"),
         ("good tmp --output counts", "tmp is a directory"),
         ("good long --output counts", "line 2 of long has 1000001 bytes, but the limit is 1000000"),
         ("good huge --output counts", "the input has 250000004 bytes, but the limit is 250000000"),

@@ -2,7 +2,7 @@
 
 use crate::code::Piece;
 use anyhow::{Context, Result, bail};
-use simnet::text;
+use simnet::text::{self, NotText};
 use std::borrow::Cow;
 use std::fs;
 use std::io::Read;
@@ -55,36 +55,32 @@ pub fn read(files: &[PathBuf]) -> Result<Vec<Split>> {
     // A pipe has no size in advance, and decoding can make a text longer.
     let mut bytes_left = MAX_INPUT_BYTES;
     for path in files {
-        let text = read_file(path, bytes_left + 1)?;
-        if text.len() as u64 > bytes_left {
+        let Some(text) = read_file(path, bytes_left)? else {
             bail!(
                 "with {}, the input as UTF-8 exceeds the limit of {MAX_INPUT_BYTES} bytes; \
                 next: use less text at once",
                 path.display()
             );
-        }
+        };
         bytes_left -= text.len() as u64;
         texts.push(normalize_lines(&text, path)?);
     }
     Ok(cut(texts))
 }
 
-/// Decodes at most `max_bytes` of a file. Invalid bytes become U+FFFD, with a warning.
-fn read_file(path: &Path, max_bytes: u64) -> Result<String> {
+/// Decodes at most `max_bytes` of a file. Returns `None` if it has more.
+///
+/// Invalid text is an error, because replacing its bytes would make different words equal.
+fn read_file(path: &Path, max_bytes: u64) -> Result<Option<String>> {
     let mut bytes = Vec::new();
-    let read = text::open(path)?.take(max_bytes).read_to_end(&mut bytes);
+    let read = text::open(path)?.take(max_bytes + 1).read_to_end(&mut bytes);
     read.with_context(|| format!("could not read {}", path.display()))?;
-
-    match String::from_utf8(bytes) {
-        Ok(text) => Ok(text),
-        Err(error) => {
-            text::warn(format_args!(
-                "warning: {} is not valid UTF-8, so U+FFFD replaces its invalid bytes",
-                path.display()
-            ));
-            Ok(String::from_utf8_lossy(error.as_bytes()).into_owned())
-        }
+    if bytes.len() as u64 > max_bytes {
+        return Ok(None);
     }
+
+    let text = String::from_utf8(bytes).map_err(NotText::from);
+    Ok(Some(text.with_context(|| format!("could not read {}", path.display()))?))
 }
 
 /// Ends each line of the file `path` with LF. In `text`, they may end with LF, CRLF or CR.

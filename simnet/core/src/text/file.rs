@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
+use std::string::FromUtf8Error;
 
 /// The maximum size of a file that [`read`] loads into memory, in bytes.
 pub const MAX_FILE_BYTES: u64 = 64 << 20;
@@ -74,7 +75,7 @@ fn read_text(path: &Path) -> Result<String, NotText> {
     if bytes.contains(&0) {
         return Err(NotText::Binary("a binary file"));
     }
-    let text = String::from_utf8(bytes).map_err(|error| not_utf8(&error))?;
+    let text = String::from_utf8(bytes)?;
     Ok(if text.contains('\r') { text.replace("\r\n", "\n") } else { text })
 }
 
@@ -162,11 +163,13 @@ fn decode_after<'a>(mut probe: Vec<u8>, from: impl Read + 'a) -> Result<Box<dyn 
     Ok(text)
 }
 
-fn not_utf8(error: &std::string::FromUtf8Error) -> NotText {
-    let bytes = error.as_bytes();
-    let at = error.utf8_error().valid_up_to();
-    let line = 1 + bytes[..at].iter().filter(|byte| **byte == b'\n').count();
-    NotText::NotUtf8 { line, byte: bytes[at] }
+impl From<FromUtf8Error> for NotText {
+    fn from(error: FromUtf8Error) -> Self {
+        let bytes = error.as_bytes();
+        let at = error.utf8_error().valid_up_to();
+        let line = 1 + bytes[..at].iter().filter(|byte| **byte == b'\n').count();
+        NotText::NotUtf8 { line, byte: bytes[at] }
+    }
 }
 
 /// Decodes a UTF-16 code unit in a particular byte order.
@@ -227,7 +230,7 @@ const BINARY_FORMATS: [(&[u8], &str); 5] = [
     (b"PAR1", "a Parquet file"),
 ];
 
-/// A reader that converts UTF-16 to UTF-8. Unpaired surrogates become U+FFFD.
+/// A reader that converts UTF-16 to UTF-8. An unpaired surrogate, or a final odd byte, is an error.
 struct Utf16<R> {
     from: R,
     unit: DecodeUnit,
@@ -255,9 +258,13 @@ impl<R: Read> Read for Utf16<R> {
                 self.undecoded = bytes.split_off(if is_high_surrogate { whole - 2 } else { whole });
             }
 
-            let pairs = bytes.chunks(2).map(|pair| (self.unit)([pair[0], pair.get(1).copied().unwrap_or(0)]));
-            let units: Vec<u16> = pairs.collect();
-            self.pending = String::from_utf16_lossy(&units).into_bytes().into();
+            let (pairs, odd_byte) = bytes.as_chunks();
+            let units: Vec<u16> = pairs.iter().map(|pair| (self.unit)(*pair)).collect();
+            let (Ok(text), []) = (String::from_utf16(&units), odd_byte) else {
+                let why = "it is not valid UTF-16; next: save the file as UTF-8";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            };
+            self.pending = text.into_bytes().into();
         }
         self.pending.read(to)
     }

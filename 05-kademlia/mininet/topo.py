@@ -7,7 +7,7 @@ The hosts can run this lab's nodes or those of the Python package. Build the lab
 
 Then try these commands at Mininet's prompt:
 
-    h1 kademlia bootstrap -c &
+    h1 kademlia bootstrap -c --listen 0.0.0.0 &
     h2 kademlia bootstrap -i 10.0.0.1 &
     h12 kademlia set color red -i 10.0.0.2
     h7 kademlia get color -i 10.0.0.1

@@ -36,6 +36,7 @@ pub mod node;
 mod operations;
 pub mod peer;
 pub mod picture;
+mod poll;
 pub mod rules;
 pub mod search;
 pub mod setup;

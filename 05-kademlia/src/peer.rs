@@ -1,8 +1,8 @@
 //! A Kademlia node: its state, its event dispatch, and the matching of replies to requests. Provided code.
 //!
-//! Four other modules add methods to [`Peer`]: [`answer`](crate::answer) handles RPCs,
+//! Five other modules add methods to [`Peer`]: [`answer`](crate::answer) handles RPCs,
 //! [`search`](crate::search) runs lookups and stores, [`upkeep`](crate::upkeep) joins, refreshes and
-//! republishes, and [`disk`](crate::disk) persists state across restarts.
+//! republishes, `poll` guards republishing over UDP, and [`disk`](crate::disk) persists state across restarts.
 //!
 //! A node in [client mode](Peer::client) looks up and publishes values, but serves no requests and is never
 //! added to a routing table.
@@ -14,6 +14,7 @@ use crate::id::Id;
 use crate::lookup::Lookup;
 use crate::message::{Message, Output, Timer};
 use crate::node::Ctx;
+use crate::poll::Poll;
 use crate::search::Search;
 use crate::table::Table;
 use crate::value::Value;
@@ -86,8 +87,10 @@ pub(crate) enum Why {
     /// A STORE whose result no search waits for. It either caches a value after a lookup, or hands a value
     /// over to a newly discovered contact.
     Gift,
-    /// A FIND_VALUE that precedes the handover of the restored value with this key.
+    /// A FIND_VALUE that precedes the handover of the value with this key.
     Offer(Id),
+    /// A FIND_VALUE that precedes a STORE of the search with this number, which republishes a value.
+    Poll(u32),
 }
 
 /// A lookup query counts as slow after the request timeout divided by this. The lookup then queries other
@@ -137,6 +140,8 @@ pub struct Peer {
     pub(crate) has_left: bool,
     /// The searches in progress, by search number.
     pub(crate) searches: BTreeMap<u32, Search>,
+    /// The polls of the searches that republish a value, by search number.
+    pub(crate) polls: BTreeMap<u32, Poll>,
     pending: BTreeMap<Id, PendingRequest>,
     started: Time,
     /// The number of ids that `random_id` has generated.
@@ -176,6 +181,7 @@ impl Peer {
             leaves: None,
             has_left: false,
             searches: BTreeMap::new(),
+            polls: BTreeMap::new(),
             pending: BTreeMap::new(),
             started: Time::ZERO,
             generated_ids: 0,
@@ -322,7 +328,7 @@ impl Peer {
             Timer::Greet => self.greet(ctx),
             Timer::Check => self.check(ctx),
             Timer::Refresh(shared) => self.refresh(shared, ctx),
-            Timer::Replicate(key) => self.replicate(key, ctx),
+            Timer::Replicate(key) => self.replicate_after_poll(key, ctx),
             Timer::Publish(key) => self.publish(key, None, ctx),
             Timer::Expire(key) => self.values.expire(key, ctx.now()),
             Timer::Save => self.save(ctx),
@@ -413,8 +419,8 @@ impl Peer {
     /// Sends the message that `request` builds from a fresh RPC id, and starts its timeout. `id` and
     /// `address` identify the receiver.
     ///
-    /// A value that was restored from disk is handed over only after asking the receiver for its own. The key may
-    /// have been updated while this node was down, and over UDP the receiver could not tell which value is older.
+    /// This node may have missed an update, and over UDP the receiver could not tell which value is older. Before it
+    /// hands over or republishes such a value, the node therefore asks the receiver for its own.
     pub(crate) fn request(
         &mut self,
         id: Option<Id>,
@@ -424,8 +430,20 @@ impl Peer {
         ctx: &mut Ctx<'_>,
     ) {
         let rpc = self.random_id();
+        if let (Why::Store(number), Address::Udp(..)) = (why, address)
+            && let Some(poll) = self.polls.get_mut(&number)
+        {
+            let question = Message::FindValue { rpc, me: self.id, key: poll.key };
+            poll.pending += 1;
+            self.await_reply(rpc, id, address, Why::Poll(number), ctx);
+            self.send(address, question, ctx);
+            return;
+        }
+
         match request(rpc) {
-            Message::Store { me, key, .. } if why == Why::Gift && self.is_restored(key, ctx.now()) => {
+            Message::Store { me, key, .. }
+                if why == Why::Gift && self.may_be_old(key, address, ctx.now()) =>
+            {
                 self.await_reply(rpc, id, address, Why::Offer(key), ctx);
                 self.send(address, Message::FindValue { rpc, me, key }, ctx);
             }
@@ -444,10 +462,11 @@ impl Peer {
         ctx.set_timer(Timer::Answer(rpc), first_timeout);
     }
 
-    /// Returns whether the value under `key` is still the one that was restored from disk.
-    fn is_restored(&self, key: Id, now: Time) -> bool {
-        let Some(expires) = self.restored.get(&key) else { return false };
-        self.values.get(key, now).is_some_and(|kept| kept.expires == *expires)
+    /// Returns whether this node has a value under `key` that could replace a newer one at `receiver`: any value if a
+    /// STORE carries no TTL, and otherwise one that is unchanged since it was restored from disk.
+    fn may_be_old(&self, key: Id, receiver: Address, now: Time) -> bool {
+        let Some(kept) = self.values.get(key, now) else { return false };
+        matches!(receiver, Address::Udp(..)) || self.restored.get(&key) == Some(&kept.expires)
     }
 
     /// Hands the value under `key` over to `receiver` if its `answer` shows that it has none, or an older one.
@@ -519,6 +538,7 @@ impl Peer {
                 self.give(Contact { id, address }, ctx);
             }
             Why::Offer(key) => self.offer_answered(Contact { id, address }, key, &answer, ctx),
+            Why::Poll(number) => self.poll_answered(number, Contact { id, address }, answer, ctx),
             Why::Look(number) => self.learned(number, id, answer, ctx),
             Why::Store(number) => self.took(number, matches!(answer, Message::Stored { .. }), ctx),
         }
@@ -542,6 +562,7 @@ impl Peer {
         let Some(id) = id else { return };
         self.table.failed(id, ctx.now());
         match why {
+            Why::Poll(number) => self.poll_timed_out(number, ctx),
             Why::Look(number) => self.missed(number, id, ctx),
             Why::Store(number) => self.took(number, false, ctx),
             Why::Check => {}

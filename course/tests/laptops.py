@@ -212,14 +212,14 @@ class Mistakes(Case):
         discovery.expect("warning: pub registers 127.0.0.1:5577")
 
     def test_both_sides_name_a_loopback_entry_in_the_dht(self) -> None:
-        self.start("alpha", "kademlia bootstrap -c").expect("listening")
+        self.start("alpha", "kademlia bootstrap -c --listen alpha").expect("listening")
         self.start("beta", "kademlia bootstrap -i alpha").expect("joined")
         self.start("alpha", "kademlia publish weather").expect("warning: 127.0.0.1:", "give -a")
         self.start("beta", "kademlia subscribe weather").expect("lists at 127.0.0.1:", "needs -a")
 
     def test_a_node_that_joined_through_loopback_is_reachable(self) -> None:
-        self.start("alpha", "kademlia bootstrap -c").expect("listening")
-        self.start("alpha", "kademlia bootstrap -o 8469").expect("joined")
+        self.start("alpha", "kademlia bootstrap -c --listen alpha").expect("listening")
+        self.start("alpha", "kademlia bootstrap -o 8469 --listen alpha").expect("joined")
         self.start("beta", "kademlia crawl -i alpha").expect(f"{ADDRESSES['alpha']}:8469")
         self.start("beta", "kademlia set color red -i alpha").expect("stored by 2 nodes")
 
@@ -237,7 +237,7 @@ class Mistakes(Case):
 
 class Exercises(Case):
     def test_dht(self) -> None:
-        first = self.start("alpha", documented("kademlia bootstrap -c")).expect("listening")
+        first = self.start("alpha", documented("kademlia bootstrap -c --listen alpha")).expect("listening")
         for laptop in ("beta", "gamma"):
             self.start(laptop, documented("kademlia bootstrap -i alpha")).expect("joined")
             first.expect(f"joins from {ADDRESSES[laptop]}:8468")

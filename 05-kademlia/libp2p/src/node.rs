@@ -12,8 +12,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// The maximum size of a value in bytes. A reply is limited to 16 KiB, and also contains contacts.
+/// The maximum size of a key, and of a value, in bytes.
 const LONGEST: usize = 12 * 1024;
+
+/// The maximum size of a message. A reply has the record, and 20 contacts with all of their addresses, so libp2p's
+/// default of 16 KiB is too small as soon as each contact has a few.
+const MAX_MESSAGE_BYTES: usize = 1024 * 1024;
 
 /// How long to wait for the bootstrap node to identify itself.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -48,8 +52,10 @@ impl Node {
             .with_behaviour(|key| {
                 let public = key.public();
                 let me = PeerId::from(key.public());
+                let mut config = kad::Config::new(kad::PROTOCOL_NAME);
+                config.set_max_packet_size(MAX_MESSAGE_BYTES);
                 Protocols {
-                    kad: kad::Behaviour::new(me, MemoryStore::new(me)),
+                    kad: kad::Behaviour::with_config(me, MemoryStore::new(me), config),
                     identify: identify::Behaviour::new(identify::Config::new("lab/1.0.0".into(), public)),
                 }
             })?
@@ -142,8 +148,11 @@ impl Node {
     /// Publishes a value, and returns the number of other nodes that stored it.
     ///
     /// # Errors
-    /// Fails if the value is too large, or if no node stored it.
+    /// Fails if the key or the value is too large, or if no node stored it.
     pub async fn put(&mut self, key: &str, value: Vec<u8>) -> Result<usize> {
+        if key.len() > LONGEST {
+            bail!("a key must have at most {LONGEST} bytes, got {}", key.len());
+        }
         if value.len() > LONGEST {
             bail!("a value must have at most {LONGEST} bytes, got {}", value.len());
         }
@@ -176,14 +185,18 @@ impl Node {
     /// record.
     ///
     /// # Errors
-    /// Fails if the query times out.
+    /// Fails if the query times out, or if no node has answered it. libp2p reports the latter as a missing record too,
+    /// and only [`last_query`](Node::last_query) shows the difference.
     pub async fn get(&mut self, key: &str) -> Result<Option<Vec<u8>>> {
         let key = RecordKey::new(&key);
         // solution: begin — Practical: find a value over libp2p
         let query = self.swarm.behaviour_mut().kad.get_record(key);
         match self.result(query).await {
             QueryResult::GetRecord(Ok(GetRecordOk::FoundRecord(found))) => Ok(Some(found.record.value)),
-            QueryResult::GetRecord(Err(kad::GetRecordError::NotFound { .. })) => Ok(None),
+            QueryResult::GetRecord(Err(kad::GetRecordError::NotFound { .. })) => match self.last_query {
+                Some(query) if query.num_successes() > 0 => Ok(None),
+                _ => bail!("no node answered the lookup, so the key may exist; next: try again"),
+            },
             other => bail!("the lookup failed: {other:?}"),
         }
         // solution: end

@@ -123,7 +123,8 @@ pub struct NetworkArgs {
     #[arg(short, long, value_name = "PORT")]
     override_port: Option<u16>,
     /// The address to listen on. A host name other than localhost means all interfaces
-    /// [default: all IPv4 addresses, and also IPv6 if the bootstrap node uses it]
+    /// [default: loopback for `bootstrap` with -c or with an -i on loopback; otherwise all IPv4 addresses, and also
+    /// IPv6 if the bootstrap node uses it]
     #[arg(long, value_name = "ADDRESS", value_parser = listen_ip)]
     listen: Option<IpAddr>,
 }
@@ -249,6 +250,18 @@ impl NetworkArgs {
             _ => Ipv4Addr::UNSPECIFIED.into(),
         };
         SocketAddr::new(self.listen.unwrap_or(all), port)
+    }
+
+    /// Chooses the address of a node that serves requests. It is on loopback, unless a flag names another machine.
+    fn listen_as_server(&self, port: u16, seed: Option<SocketAddr>) -> SocketAddr {
+        let is_remote = seed.is_some() && !is_local(&self.ipaddr);
+        if is_remote || self.listen.is_some() {
+            return self.listen(port, seed);
+        }
+        match seed {
+            Some(SocketAddr::V6(_)) => (Ipv6Addr::LOCALHOST, port).into(),
+            _ => (Ipv4Addr::LOCALHOST, port).into(),
+        }
     }
 
     /// Returns the address from which this machine reaches the bootstrap node, as the host part of an endpoint.
@@ -489,7 +502,7 @@ async fn bootstrap(
         warn("warning: ignoring -p, because -o sets the port of the new network");
     }
     let seed = if create { None } else { Some(network_args.seed().await?) };
-    let mut plan = Dht::listening(network_args.listen(port, seed)).joining(seed);
+    let mut plan = Dht::listening(network_args.listen_as_server(port, seed)).joining(seed);
     plan.debug = network_args.debug;
     plan.data = data.clone();
     plan.traces = traces;

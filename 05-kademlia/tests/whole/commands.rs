@@ -53,3 +53,19 @@ fn set_and_get_work_over_ipv6() {
     assert!(first.ask(&["set", "colour", "red"]).contains("is stored by 1"));
     assert_eq!(first.ask(&["get", "colour"]), "red\n");
 }
+
+#[test]
+fn node_listens_on_loopback_unless_it_is_told_otherwise() {
+    let first = BootstrapNode::start("127.0.0.1");
+    for flags in [
+        &["-c", "-p", "0"][..],
+        &["-o", "0", "-p", &first.port],
+        &["-o", "0", "-i", "localhost", "-p", &first.port],
+    ] {
+        let node = Program::start(Command::new(env!("CARGO_BIN_EXE_kademlia")).arg("bootstrap").args(flags));
+
+        let line = node.stderr.wait_for("bound to ");
+
+        assert!(line.starts_with("bound to 127.0.0.1:"), "{flags:?}: {line}");
+    }
+}

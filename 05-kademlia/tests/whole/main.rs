@@ -11,5 +11,6 @@ mod dht;
 mod discovery;
 mod joining;
 mod late_nodes;
+mod polls;
 mod program;
 mod restarts;

@@ -1,0 +1,164 @@
+//! Tests replicas that have missed an update, in a network whose messages carry no TTL, as over UDP.
+
+use crate::network::{HOUR, ME};
+use kademlia::{Address, Id, Message, Node, Peer, Settings, Value};
+use simnet::solo::Sent;
+use simnet::{NodeId, Solo};
+use std::collections::{BTreeSet, VecDeque};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+const GATEWAY: NodeId = NodeId(0);
+const LIFETIME: Duration = Duration::from_secs(24 * 3600);
+/// The port from which values are stored, and on which no node listens.
+const CLIENT_PORT: u16 = 999;
+
+/// Nodes that exchange datagrams at once. A node's port is its index, and every node is a replica of the only key.
+struct Network {
+    nodes: Vec<Solo<Node>>,
+    /// The nodes that neither send nor receive.
+    cut_off: BTreeSet<usize>,
+    elapsed: Duration,
+}
+
+fn address(port: u16) -> SocketAddr {
+    (Ipv4Addr::LOCALHOST, port).into()
+}
+
+fn key() -> Id {
+    Id::of("color")
+}
+
+impl Network {
+    /// Starts `count` nodes, which join through the first and store `red`.
+    fn with_red(count: usize) -> Self {
+        let mut network = Network { nodes: Vec::new(), cut_off: BTreeSet::new(), elapsed: Duration::ZERO };
+        for index in 0..count {
+            let seeds: Vec<Address> = if index == 0 { Vec::new() } else { vec![address(0).into()] };
+            let id = Id::of(format!("node {index}"));
+            let make =
+                move || Node::Peer(Peer::new(id, seeds.clone(), Settings::default()).with_gateway(GATEWAY));
+            let (node, sent) = Solo::start(ME, make);
+            network.nodes.push(node);
+            network.deliver(index, sent);
+        }
+        network.store("red", 0..count);
+        network
+    }
+
+    fn store(&mut self, text: &str, nodes: impl IntoIterator<Item = usize>) {
+        for index in nodes {
+            let store = Message::Store {
+                rpc: key(),
+                me: Id::CLIENT,
+                key: key(),
+                value: text.into(),
+                lives: LIFETIME,
+            };
+            self.nodes[index]
+                .receive(GATEWAY, Message::Outside { peer: address(CLIENT_PORT), message: Box::new(store) });
+        }
+    }
+
+    /// Delivers what `sender` has sent, and all messages that follow from it.
+    fn deliver(&mut self, sender: usize, sent: Vec<Sent<Message>>) {
+        let mut queue = VecDeque::from([(sender, sent)]);
+        while let Some((sender, sent)) = queue.pop_front() {
+            for datagram in sent {
+                let Message::Outside { peer, mut message } = datagram.message else { continue };
+                let receiver = usize::from(peer.port());
+                if self.cut_off.contains(&sender) || self.cut_off.contains(&receiver) {
+                    continue;
+                }
+                if let Message::Store { lives, .. } | Message::Found { lives, .. } = &mut *message {
+                    *lives = LIFETIME;
+                }
+                let message = Message::Outside { peer: address(sender as u16), message };
+                queue.push_back((receiver, self.nodes[receiver].receive(GATEWAY, message)));
+            }
+        }
+    }
+
+    /// Fires timers for `length`, and calls `check` after each.
+    fn run_checking(&mut self, length: Duration, check: impl Fn(&Network)) {
+        let end = self.elapsed + length;
+        loop {
+            let delays = self
+                .nodes
+                .iter()
+                .enumerate()
+                .flat_map(|(index, node)| node.timers().map(move |(_, delay)| (delay, index)));
+            let (delay, index) = delays.min().expect("a node always has a timer");
+            let step = delay.min(end - self.elapsed);
+            for node in &mut self.nodes {
+                node.advance(step);
+            }
+            self.elapsed += step;
+            if self.elapsed == end {
+                return;
+            }
+
+            let (_, sent) = self.nodes[index].fire_next_timer().expect("this node has a timer");
+            self.deliver(index, sent);
+            check(self);
+        }
+    }
+
+    fn run(&mut self, length: Duration) {
+        self.run_checking(length, |_| {});
+    }
+
+    #[track_caller]
+    fn assert_blue(&self, nodes: impl IntoIterator<Item = usize>) {
+        for index in nodes {
+            let values = crate::network::state(&self.nodes[index]).values();
+            let value = values.iter().next().map(|(_, kept)| &kept.value);
+            assert_eq!(value, Some(&Value::from("blue")), "node {index}, after {:?}", self.elapsed);
+        }
+    }
+}
+
+#[test]
+fn replica_that_missed_an_update_is_repaired() {
+    for (count, updated) in [(3, 2), (5, 3), (12, 11)] {
+        let mut network = Network::with_red(count);
+        network.run(HOUR / 2);
+
+        // The nodes that miss the update republish first.
+        network.store("blue", 0..updated);
+        network.run_checking(HOUR, |network| network.assert_blue(0..updated));
+
+        network.run(HOUR);
+        network.assert_blue(0..count);
+    }
+}
+
+#[test]
+fn replica_that_returns_after_hours_hands_over_no_old_value() {
+    for absent in 0..3 {
+        let present: Vec<usize> = (0..3).filter(|node| *node != absent).collect();
+        let mut network = Network::with_red(3);
+        network.cut_off.insert(absent);
+        network.run(HOUR / 2);
+        network.store("blue", present.clone());
+        network.run(8 * HOUR);
+
+        network.cut_off.clear();
+        network.run_checking(3 * HOUR, |network| network.assert_blue(present.clone()));
+
+        network.assert_blue([absent]);
+    }
+}
+
+#[test]
+fn tie_goes_to_the_value_that_was_stored_last() {
+    for (count, delay) in [(2, Duration::from_secs(5)), (2, HOUR / 2), (4, HOUR / 2)] {
+        let mut network = Network::with_red(count);
+        network.run(delay);
+
+        network.store("blue", 0..count / 2);
+        network.run_checking(2 * LIFETIME, |network| network.assert_blue(0..count / 2));
+
+        network.assert_blue(0..count);
+    }
+}

@@ -48,6 +48,7 @@ pub mod file;
 pub mod histogram;
 pub mod influx;
 pub mod line;
+pub mod multiline;
 pub mod percentile;
 pub mod point;
 pub mod query;

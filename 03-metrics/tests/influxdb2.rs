@@ -60,10 +60,6 @@ impl Run {
         let text = std::fs::read_to_string(self.dir.path().join("run.lp.rejected")).unwrap_or_default();
         text.lines().filter(|line| !line.starts_with('#')).map(String::from).collect()
     }
-
-    fn backslash_warnings(&self) -> Vec<&str> {
-        self.stderr.lines().filter(|line| line.contains("misread a backslash")).collect()
-    }
 }
 
 fn send(server: &Server, lines: &str, flags: &[&str]) -> Run {
@@ -82,52 +78,82 @@ fn report(reply: Reply, flags: &[&str]) -> Run {
 }
 
 #[test]
-fn changed_name_is_named_in_one_warning() {
+fn line_with_a_changed_name_is_not_sent() {
     for (series_and_fields, name) in [
         (r"m,path=\\\server\share f=1", r"the tag value `\\server\share`"),
         (r"m,path=a\\\,b f=1", r"the tag value `a\,b`"),
         (r"m,path=C:\\temp f=1", r"the tag value `C:\temp`"),
         (r"m,a\\\=b=c f=1", r"the tag key `a\=b`"),
         (r"m\=a f=1", r"the measurement `m\=a`"),
+        (r"disk,path=C:\\,host=a free=12i", r"the tag value `C:\`"),
         (r#"m f\"a=1"#, r#"the field key `f\"a`"#),
     ] {
-        let lines = format!("{series_and_fields} 1\n{series_and_fields} 2\n");
-        let run = send(&Server::start([]), &lines, &["--batch", "1"]);
-        assert!(matches!(run.backslash_warnings()[..], [only] if only.contains(name)), "{name}: {run:?}");
-        assert_eq!(run.status, 0, "{run:?}");
+        let server = Server::start([]);
+
+        let run = send(&server, &format!("m f=1 1\n{series_and_fields} 2\nm f=3 3\n"), &[]);
+
+        assert!(run.status == 1 && run.stdout.contains(name), "{name}: {run:?}");
+        assert_eq!(run.rejected(), [format!("{series_and_fields} 2")]);
+        assert_eq!([server.next_request().body, server.next_request().body], ["m f=1 1\n", "m f=3 3\n"]);
     }
 }
 
 #[test]
-fn unchanged_names_cause_no_warning() {
+fn unchanged_names_are_sent() {
     let lines = concat!(r#"disk,list=a\,b\=c,path=C:\temp,quote=a\"b text="\\ \"" 1"#, "\n");
     let server = Server::start([]);
     let run = send(&server, lines, &[]);
-    assert!(run.status == 0 && run.backslash_warnings().is_empty(), "{run:?}");
+    assert_eq!(run.status, 0, "{run:?}");
     assert_eq!(server.next_request().body, lines);
 }
 
 #[test]
-fn warnings_about_changed_names_are_limited() {
-    let lines: Vec<String> = (0..30).map(|n| format!("m,path=\\\\\\host{n} f=1 {n}\n")).collect();
-    let run = send(&Server::start([]), &lines.concat(), &["--batch", "1"]);
-    let warnings = run.backslash_warnings();
-    assert!(warnings.len() == 10 && warnings[9].contains("possibly more"), "{run:?}");
+fn line_inside_a_string_is_no_point() {
+    for (text, skipped) in [
+        ("log text=\"first\ndisk used=7\nlast\" 2\n", 3),
+        ("log n=1,text=\"a \\\" b\r\ndisk used=7\r\n\",other=\"\ndisk used=8\n\" 2\n", 5),
+        ("log text=\"ends with a backslash\\\ndisk used=7\n\"\n", 3),
+    ] {
+        let server = Server::start([]);
+
+        let run = send(&server, &format!("m f=1 1\n{text}m f=3 3\n"), &[]);
+
+        assert!(run.status == 1 && run.stdout.contains(&format!(", {skipped} skipped")), "{run:?}");
+        assert_eq!(server.next_request().body, "m f=1 1\nm f=3 3\n", "{text}");
+    }
+}
+
+#[test]
+fn quotation_mark_outside_a_value_begins_no_string() {
+    let lines = "m,size=\"5 f\\=\"=1 1\nm f=\"\\\\\" 2\nm f=3 3\n";
+    let server = Server::start([]);
+
+    let run = send(&server, &format!("# m f=\"\n{lines}"), &[]);
+
+    assert_eq!(run.status, 0, "{run:?}");
+    assert_eq!(server.next_request().body, lines);
+}
+
+#[test]
+fn report_counts_no_line_inside_a_string() {
+    let lines = "m f=1 1\nlog text=\"never ends\nm f=100 2\nm f=100 3";
+
+    let run = Run::new(lines, &["report", "run.lp", "-m", "m", "-f", "f", "--precision", "ns", "--json"]);
+
+    assert!(run.stdout.contains(r#""count":1,"#), "{run:?}");
+    assert!(run.stderr.contains("skipped 3 malformed lines"), "{run:?}");
 }
 
 #[test]
 fn line_that_only_the_server_rejects_is_dead_lettered() {
-    for (line, why, warnings) in [
-        (r"disk,path=C:\\,host=a free=12i 1", "invalid tag format", 1),
-        (r"disk,host=a,path=C:\\ free=12i 1", "invalid tag format", 1),
-        ("disk,time=a free=12i 1", r#"cannot use reserved tag key "time""#, 0),
-    ] {
-        let server = Server::start(vec![error(400, &format!("unable to parse '{line}': {why}")); 2]);
-        let run = send(&server, &format!("{line}\ndisk free=1i 2\n"), &[]);
-        assert!(run.stdout.starts_with("1 of 2 lines sent, 1 rejected"), "{run:?}");
-        assert_eq!(run.rejected(), [line]);
-        assert_eq!(run.backslash_warnings().len(), warnings, "{run:?}");
-    }
+    let line = "disk,time=a free=12i 1";
+    let why = format!(r#"unable to parse '{line}': cannot use reserved tag key "time""#);
+    let server = Server::start(vec![error(400, &why); 2]);
+
+    let run = send(&server, &format!("{line}\ndisk free=1i 2\n"), &[]);
+
+    assert!(run.stdout.starts_with("1 of 2 lines sent, 1 rejected"), "{run:?}");
+    assert_eq!(run.rejected(), [line]);
 }
 
 #[test]

@@ -545,7 +545,7 @@ fn report_shows_small_values_and_unused_flags() {
 }
 
 #[test]
-fn report_warns_that_victoria_metrics_has_no_buckets() {
+fn report_refuses_a_bucket_of_victoria_metrics() {
     let export = r#"{"metric":{"__name__":"probe_seconds"},"values":[1],"timestamps":[1700000000000]}"#;
     let server = Server::start([Reply::Respond(200, "", export)]);
 
@@ -562,7 +562,7 @@ fn report_warns_that_victoria_metrics_has_no_buckets() {
         "--json",
     ]);
 
-    assert!(status == 0 && output.concat().contains("ignoring --bucket"), "{output:?}");
+    assert!(status == 2 && output.concat().contains("--bucket cannot select any"), "{output:?}");
 }
 
 #[test]
@@ -934,7 +934,7 @@ fn flags_that_have_no_effect_are_reported() {
     let two_tokens =
         ["send", "one.lp", "--url", "http://127.0.0.1:1", "--token", "a", "--token-file", "missing"];
     for (args, warning) in [
-        (&publish[..], "ignoring the database flags"),
+        (&publish[..], "error: the database flags need --url"),
         (&run, "warning: ignoring --trace"),
         (&whole_address, "warning: ignoring --port"),
         (&whole_address, "warning: ignoring --clock-port"),
@@ -1012,12 +1012,25 @@ fn subscriber_names_a_topic_that_matched_nothing() {
 }
 
 #[test]
-fn report_warns_about_a_repeated_file_and_an_unknown_tag() {
+fn report_refuses_a_repeated_file_and_warns_about_an_unknown_tag() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     std::fs::write(dir.path().join("a"), "delivery,topic=t latency_ns=1i 1\n").expect("a file");
-    let (output, status) = start_in(dir.path(), &["report", "a", "./a", "--by", "topc"], &[]).finish();
-    for warning in ["./a is given more than once", "no selected point has the tag `topc`"] {
-        assert!(output.iter().any(|line| line.starts_with(warning)), "{output:?}");
-    }
+
+    let (output, status) = start_in(dir.path(), &["report", "a", "./a"], &[]).finish();
+    assert!(status == 2 && output.concat().contains("./a is given more than once"), "{output:?}");
+
+    let (output, status) = start_in(dir.path(), &["report", "a", "--by", "topc"], &[]).finish();
+    assert!(status == 0 && output.concat().contains("no selected point has the tag `topc`"), "{output:?}");
+}
+
+#[test]
+fn report_refuses_timestamps_in_seconds_without_their_precision() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join("a"), "delivery latency_ns=1i 1700000000\n").expect("a file");
+
+    let (output, status) = start_in(dir.path(), &["report", "a"], &[]).finish();
+    assert!(status == 2 && output.concat().contains("pass --precision s"), "{output:?}");
+
+    let (output, status) = start_in(dir.path(), &["report", "a", "--precision", "ns"], &[]).finish();
     assert_eq!(status, 0, "{output:?}");
 }

@@ -277,8 +277,8 @@ impl Sinks {
         } else {
             let has_database_flags = !self.database.given_flags().is_empty() || self.spool.is_some();
             if has_database_flags || !self.sending.to_flags().is_empty() {
-                warn(
-                    "ignoring the database flags, because there is no --url; next: pass --url http://HOST:PORT",
+                bail!(
+                    "the database flags need --url, without which no database gets the points; next: pass --url http://HOST:PORT, or omit them"
                 );
             }
             let has_recorder_flags =

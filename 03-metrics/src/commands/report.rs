@@ -12,8 +12,9 @@ use metrics::influx::ask::for_each_point as query_with_flux;
 use metrics::influx::connection::Connection;
 use metrics::influx::{export, request};
 use metrics::line::Precision;
+use metrics::multiline::read_lines;
 use metrics::query::{Figures, Groups, Query, Sample, downsample, figures};
-use metrics::reader::{Reading, read_from};
+use metrics::reader::Reading;
 use metrics::{Percentiles, Point, chart, decimal};
 use serde_json::{Value, json};
 use simnet::delay::Micros;
@@ -40,9 +41,10 @@ pub struct Arguments {
     /// Line protocol files to read. Without any, the database is queried.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// The unit of the timestamps in the files: s, ms, us or ns.
-    #[arg(long, default_value = "ns")]
-    precision: Precision,
+    /// The unit of the timestamps in the files: s, ms, us or ns. The default is ns, but files that then fall in
+    /// January 1970 are refused.
+    #[arg(long)]
+    precision: Option<Precision>,
     /// The measurement to report on.
     #[arg(short, long, default_value = "delivery")]
     measurement: String,
@@ -99,9 +101,10 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
         bail!("--every must be longer than 0, such as 1s");
     }
 
-    warn_repeated_files(&arguments.files);
+    refuse_repeated_files(&arguments.files)?;
     let found = collect(arguments, &query)?;
-    warn_unused_flags(arguments, &found);
+    refuse_unapplied_selection(arguments, &found)?;
+    warn_unused_flags(arguments);
     let groups = &found.groups;
     let untimed = found.untimed;
     for (name, reading) in &found.readings {
@@ -129,11 +132,15 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
     warn_skipped(untimed, "without a timestamp");
     warn_skipped(without_number, "without a numeric value in the field");
     if !found.readings.is_empty()
-        && let Some(guess) = precision_of(groups, arguments.precision)
+        && let Some(guess) = precision_of(groups, arguments.precision.unwrap_or_default())
     {
-        warn(format_args!(
+        let problem = format!(
             "all timestamps are in early 1970, so their unit is probably wrong; next: pass --precision {guess}"
-        ));
+        );
+        match arguments.precision {
+            Some(_) => warn(problem),
+            None => bail!("{problem}, or --precision ns if that is intended"),
+        }
     }
 
     if arguments.json {
@@ -150,8 +157,8 @@ pub fn report(arguments: &Arguments) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Warns about the flags that have no effect on the source of `found`.
-fn warn_unused_flags(arguments: &Arguments, found: &Collected) {
+/// Warns about the flags that have no effect on the report's source.
+fn warn_unused_flags(arguments: &Arguments) {
     let mut database_flags = arguments.database.given_flags();
     if arguments.timeout != DEFAULT_TIMEOUT {
         database_flags.push("--timeout");
@@ -165,30 +172,40 @@ fn warn_unused_flags(arguments: &Arguments, found: &Collected) {
         return;
     }
 
-    if arguments.precision != Precision::Nanoseconds {
+    if arguments.precision.is_some() {
         warn("warning: ignoring --precision, because it applies only to files");
-    }
-    if found.inexact.is_some() {
-        for flag in ["--org", "--bucket"] {
-            if database_flags.contains(&flag) {
-                warn(format_args!(
-                    "warning: ignoring {flag}, because VictoriaMetrics keeps all points together"
-                ));
-            }
-        }
     }
 }
 
-/// Warns about each file that is given more than once.
-fn warn_repeated_files(files: &[PathBuf]) {
+/// Fails if the flags select an organization or a bucket, and `found` comes from a server that has neither.
+fn refuse_unapplied_selection(arguments: &Arguments, found: &Collected) -> Result<()> {
+    if found.inexact.is_none() {
+        return Ok(());
+    }
+    for flag in ["--org", "--bucket"] {
+        if arguments.database.given_flags().contains(&flag) {
+            bail!(
+                "VictoriaMetrics keeps all points together, so {flag} cannot select any; next: omit the flag, and select points by a tag with --where, or by their time with --from and --until"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Fails if a file is given more than once, because its points would count twice.
+fn refuse_repeated_files(files: &[PathBuf]) -> Result<()> {
     let mut seen = BTreeSet::new();
     for file in files {
         if let Ok(resolved) = file.canonicalize()
             && !seen.insert(resolved)
         {
-            warn(format_args!("{} is given more than once, so its points are counted again", file.display()));
+            bail!(
+                "{} is given more than once, so its points would count twice; next: name it once",
+                file.display()
+            );
         }
     }
+    Ok(())
 }
 
 /// Warns about each tag of `--by` that no sample has. Data without topics need not override the default.
@@ -367,13 +384,14 @@ fn collect(arguments: &Arguments, query: &Query) -> Result<Collected> {
         let failed = || format!("could not read {name}");
         let file = File::open(path).with_context(failed)?;
         let bar = progress(file.metadata().ok().map(|file| file.len()), "bytes read");
-        let each = |point: Point| {
+        let each = |_: &[u8], point: Point| {
             collected.add(&point, query, &unbounded);
             if let Some(error_query) = &error_query {
                 error_query.add(&point, &mut collected.errors);
             }
         };
-        let reading = read_from(bar.wrap_read(file), arguments.precision, each).with_context(failed)?;
+        let reading = read_lines(bar.wrap_read(file), arguments.precision.unwrap_or_default(), each)
+            .with_context(failed)?;
         bar.finish_and_clear();
         collected.readings.push((name, reading));
     }

@@ -7,44 +7,23 @@
 use crate::line::escape::escape;
 use crate::line::{Element, parse};
 use simnet::text::truncate;
-use std::collections::BTreeSet;
 
-/// The maximum number of names that one sink warns about.
-const MAX_NAMES: usize = 10;
 /// Names are truncated to this many characters.
 const MAX_NAME_CHARS: usize = 100;
 
-/// The names that a sink has already warned about.
-#[derive(Default)]
-pub(super) struct ChangedNames {
-    reported: BTreeSet<String>,
-}
-
-impl ChangedNames {
-    /// Returns a warning if `lines` have changed names that no earlier warning has listed.
-    pub(super) fn warning(&mut self, lines: &[u8]) -> Option<String> {
-        if self.reported.len() == MAX_NAMES || !lines.contains(&b'\\') {
-            return None;
-        }
-
-        let mut names = Vec::new();
-        for name in String::from_utf8_lossy(lines).lines().flat_map(changed_names) {
-            if self.reported.insert(name.clone()) {
-                names.push(name);
-            }
-            if self.reported.len() == MAX_NAMES {
-                names.push("possibly more names, which will not be listed".to_string());
-                break;
-            }
-        }
-        if names.is_empty() {
-            return None;
-        }
-        Some(format!(
-            "InfluxDB 1 and 2 misread a backslash, and so change or reject {}; next: if the server is one of these, replace the backslashes, for example with `/`",
-            names.join(", and ")
-        ))
+/// Returns why `line` must not be sent, if the servers would change one of its names.
+pub(super) fn refusal(line: &[u8]) -> Option<String> {
+    if !line.contains(&b'\\') {
+        return None;
     }
+    let names = changed_names(String::from_utf8_lossy(line).trim_end());
+    if names.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "not sent, because InfluxDB 1 and 2 misread a backslash, and so change or reject {}; next: replace the backslashes, for example with `/`",
+        names.join(", and ")
+    ))
 }
 
 /// Describes each name of `line` that the servers would change, such as ``the tag value `C:\` ``.

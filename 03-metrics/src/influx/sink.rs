@@ -9,7 +9,7 @@
 
 use super::address::Target;
 use super::advice;
-use super::backslashes::ChangedNames;
+use super::backslashes;
 use super::connection::{Connection, Interrupter, NoAnswer};
 use super::delivery::{Answered, Batch, Bounds, Delivery, Step};
 use super::request;
@@ -25,7 +25,6 @@ use crate::point::Point;
 use crate::sink::{Delivered, Sink, SinkError, Taken};
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
@@ -144,6 +143,30 @@ impl State {
             Answered::PutAside => self.dead_letter(batch, message.unwrap_or_default()),
             Answered::Again => self.last_error = message,
         }
+    }
+
+    /// Returns the batch of `lines`, which begin at the offset `from`, up to the first one with a name that a server
+    /// would change. If that is the first of all, moves it to the dead-letter file instead, and returns `None`.
+    fn take_sendable_lines(
+        &mut self,
+        now_us: u64,
+        from: u64,
+        mut lines: Vec<u8>,
+    ) -> Option<(Batch, Vec<u8>)> {
+        let mut batch = Batch { from, to: from, lines: 0 };
+        for line in lines.split_inclusive(|byte| *byte == b'\n') {
+            let longer = Batch { from, to: batch.to + line.len() as u64, lines: batch.lines + 1 };
+            match backslashes::refusal(line) {
+                None => batch = longer,
+                Some(_) if batch.lines > 0 => break,
+                Some(why) => {
+                    self.answered(now_us, longer, Verdict::Malformed, Some(why));
+                    return None;
+                }
+            }
+        }
+        lines.truncate((batch.to - from) as usize);
+        Some((batch, lines))
     }
 
     /// Handles a partial write, in which the server stored the batch except for `too_old` points outside its
@@ -457,12 +480,7 @@ impl Sender {
     }
 
     fn run(mut self) {
-        let mut changed_names = ChangedNames::default();
         while let Some((batch, lines)) = self.next_batch() {
-            if let Some(warning) = changed_names.warning(&lines) {
-                warn(format_args!("{}: {warning}", self.target.address));
-            }
-
             let SendOutcome { verdict, message, too_old } = self.send(&lines);
             let now_us = self.now_us();
             let Some(shared) = self.shared() else { return };
@@ -517,10 +535,10 @@ impl Sender {
                         state.answered(now_us, batch, Verdict::TooLarge, Some(why));
                         continue;
                     }
-                    Ok((lines, to)) => {
-                        let count = lines.iter().filter(|byte| **byte == b'\n').count();
-                        return Some((Batch { from, to, lines: count }, lines));
-                    }
+                    Ok((lines, _)) => match state.take_sendable_lines(now_us, from, lines) {
+                        Some(sendable) => return Some(sendable),
+                        None => continue,
+                    },
                     Err(error) => {
                         state.last_error = Some(error.to_string());
                         state.has_file_error = true;

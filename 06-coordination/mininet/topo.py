@@ -6,7 +6,7 @@ Build the lab's program with `cargo build`, and then start Mininet:
 
 At Mininet's prompt, start the server and two clients of a barrier:
 
-    h1 coordination serve -a 0.0.0.0 &
+    h1 coordination serve -a 0.0.0.0 --in-memory &
     h2 coordination barrier -a h1 -c 2 -n ada &
     h4 coordination barrier -a h1 -c 2 -n bob
 """

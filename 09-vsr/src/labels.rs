@@ -46,7 +46,7 @@ pub(crate) fn output<S: StateMachine>(output: &Output<S>) -> Option<String> {
         Output::Asked(operation) => Some(format!("Asked {}", show_operation(operation))),
         Output::Answered(answer) => Some(format!("Answered {}", show_answer(answer))),
         Output::Entered(view) => Some(format!("Entered view={view}")),
-        Output::Finished | Output::LostItsDisk => None,
+        Output::Finished | Output::LostItsDisk | Output::AwaitsReply(_) => None,
     }
 }
 

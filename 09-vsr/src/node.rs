@@ -56,6 +56,8 @@ pub enum Output<S: StateMachine> {
     /// A replica with an empty disk has learned that it may have run before and lost its data, so it must
     /// rejoin in a new epoch.
     LostItsDisk,
+    /// A server with an empty disk does not start yet, because this replica and possibly others have not replied.
+    AwaitsReply(NodeId),
 }
 
 impl<S: StateMachine> Node<S> {

@@ -46,6 +46,10 @@ pub struct Pace {
     pub part: usize,
     /// How the leader serves reads.
     pub reading: Reading,
+    /// How many of the cluster's nodes, from the first, have an address in the member list. If this is set, a member
+    /// that [asks first](Member::asking_first) starts a new cluster only once a majority of them, and all initial
+    /// members, have replied that they have no data. Otherwise it gives up on nodes that do not reply.
+    pub listed_nodes: Option<u32>,
 }
 
 impl Default for Pace {
@@ -59,6 +63,7 @@ impl Default for Pace {
             keep: 5_000,
             part: 48 << 10,
             reading: Reading::Index,
+            listed_nodes: None,
         }
     }
 }

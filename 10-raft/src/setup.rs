@@ -182,6 +182,7 @@ impl Roles {
     pub fn pace(&self) -> Pace {
         let pace = Pace::default();
         Pace {
+            listed_nodes: None,
             election: self.election.into(),
             heartbeat: if self.heartbeat.0 == 0 { Micros(self.election.0 / 2) } else { self.heartbeat }
                 .into(),

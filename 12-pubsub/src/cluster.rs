@@ -94,12 +94,16 @@ pub struct Roles {
     /// A group is removed if the mean load of the remaining groups would be below this many samples per
     /// second.
     pub low: u32,
+    /// See [`Layout::asks_first`]. It is set for a node that is started by hand.
+    #[serde(skip)]
+    pub asks_first: bool,
 }
 
 impl Default for Roles {
     /// Returns a cluster with two publishers, two brokers and one subscriber.
     fn default() -> Self {
         Roles {
+            asks_first: false,
             publishers: 2,
             subscribers: 1,
             brokers: 2,
@@ -229,6 +233,7 @@ impl Roles {
             records: self.publishers.div_ceil(self.topics.max(1)).max(brokers),
             has_brokers: brokers > 0,
             pace: self.pace(),
+            asks_first: self.asks_first,
         }
     }
 

@@ -251,6 +251,10 @@ impl Setup for Roles {
         Roles::cluster(self)
     }
 
+    fn cluster_for_manual_start(&self) -> Cluster<Node> {
+        Roles { asks_first: true, ..self.clone() }.cluster()
+    }
+
     fn sized(self, count: &dyn Fn(&str) -> u32) -> Self {
         let brokers = if self.way == Way::Broker { count("b") } else { self.brokers };
         Roles {

@@ -236,7 +236,7 @@ class Programs(Case):
             self.assertEqual(subscriber.status(), 0, line)
 
     def test_the_next_contender_succeeds_a_silent_leader(self) -> None:
-        self.start("coordination serve").expect("2181")
+        self.start("coordination serve --in-memory").expect("2181")
         ada = self.start("coordination elect -n ada").expect("expires after 4s", "ada: is the leader")
         bob = self.start("coordination elect -n bob").expect("waits behind 1 contender")
         # A live leader outlasts its session timeout and the server's next tick.

@@ -64,7 +64,7 @@ TERMINALS = {
         "kademlia subscribe weather sound": "6 samples received, 0 missed",
     },
     "your server": {
-        "coordination serve": "2181",
+        "coordination serve --in-memory": "2181",
         "coordination elect -n ada": "is the leader",
         "coordination elect -n bob": "waits behind 1",
     },

@@ -38,9 +38,12 @@ pub struct Serve {
     /// The address to listen on. A host name other than localhost means all interfaces.
     #[arg(short, long, default_value_t = IpAddr::V4(Ipv4Addr::LOCALHOST), value_parser = listen_ip)]
     address: IpAddr,
-    /// The directory for the log and snapshots. Without it, all data is lost when the server exits.
+    /// The directory for the log and snapshots. [default: coordination-PORT]
     #[arg(short, long)]
     data: Option<PathBuf>,
+    /// Keep the data in memory instead. A restart then loses all znodes, and repeats fencing tokens.
+    #[arg(long, conflicts_with_all = ["data", "reserve"])]
+    in_memory: bool,
     #[command(flatten)]
     service: Service,
     /// Reject writes when the free disk space is less than the size of the data plus this many MiB.
@@ -89,10 +92,15 @@ impl Serve {
         if self.debug && self.traces.is_some() {
             simnet::text::warn("warning: ignoring --debug, because --traces records the sessions instead");
         }
-        if self.reserve != DEFAULT_RESERVE_MIB && self.data.is_none() {
-            simnet::text::warn("warning: ignoring --reserve, because there is no --data");
-        }
         block_on(self.serve())
+    }
+
+    /// Returns the data directory of the server on `port`, or `None` if it keeps its data in memory.
+    fn data_directory(&self, port: u16) -> Option<PathBuf> {
+        if self.in_memory {
+            return None;
+        }
+        Some(self.data.clone().unwrap_or_else(|| format!("coordination-{port}").into()))
     }
 
     async fn serve(self) -> anyhow::Result<()> {
@@ -106,19 +114,20 @@ impl Serve {
         let listener =
             TcpListener::bind(bind_address).await.map_err(|error| listen_error(bind_address, &error))?;
         let address = listener.local_addr()?;
+        let data = self.data_directory(address.port());
         let standalone = Standalone {
             lab: "06-coordination".to_string(),
             described: format!("a server on {address}"),
             seed: 0,
             // Use Unix time, because clients see it in each znode's ctime and mtime.
             epoch_us: 0,
-            data: self.data.clone(),
+            data: data.clone(),
             traces: self.traces,
         };
 
-        let storage_note = match &self.data {
+        let storage_note = match &data {
             Some(directory) => format!("data is stored in {}", directory.display()),
-            None => "data is kept in memory only (use --data DIR to persist it)".to_string(),
+            None => "data is kept in memory only".to_string(),
         };
         let unwrap = move |message: Message| match message {
             Message::Inspected { connection: PROBE_CONNECTION, .. } => {
@@ -129,7 +138,7 @@ impl Serve {
         };
         let (gateway, requests) = gateway::open(listener, CLIENTS, self.service.max_connections, unwrap);
 
-        if let Some(directory) = self.data.clone() {
+        if let Some(directory) = data {
             let reserve = self.reserve << 20;
             let full = is_full(&directory, reserve);
             // Queue the disk status now, so that the server receives it before any client's request.

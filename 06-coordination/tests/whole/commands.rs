@@ -77,11 +77,11 @@ fn errors_name_the_flag_that_is_wrong() {
 fn server_warns_of_flags_without_effect() {
     let traces = tempfile::tempdir().expect("a temporary directory");
     let mut serve = Command::new(env!("CARGO_BIN_EXE_coordination"));
-    serve.args(["serve", "-p", "0", "--reserve", "1", "--debug", "--traces"]).arg(traces.path());
+    serve.args(["serve", "-p", "0", "--in-memory", "--debug", "--traces"]).arg(traces.path());
 
     let server = Program::start(&mut serve);
 
-    for text in ["ignoring --debug", "ignoring --reserve", "serving ZooKeeper clients"] {
+    for text in ["ignoring --debug", "serving ZooKeeper clients"] {
         server.stderr.wait_for(text);
     }
 }

@@ -6,7 +6,7 @@ use crate::served::Server;
 use coordination::error::Error;
 use coordination::request::Kind;
 use coordination::zk::{Stop, Zk};
-use simnet::test_kit::{signal, wait_for};
+use simnet::test_kit::{reserve_ports, signal, wait_for};
 use std::path::Path;
 use std::process::Command;
 use std::thread;
@@ -48,6 +48,21 @@ fn killed_server_keeps_every_acknowledged_write() {
         }
         killer.join().expect("the server was killed");
     }
+}
+
+#[test]
+fn server_keeps_its_tree_by_default() {
+    let directory = tempfile::tempdir().expect("a temporary directory is available");
+    let port = reserve_ports(1).to_string();
+    let first = Server::start_in(directory.path(), &port);
+    (&mut first.connect() as &mut dyn Zk).ensure("/kept").expect("the request succeeds");
+    drop(first);
+
+    let second = Server::start_in(directory.path(), &port);
+
+    let names = (&mut second.connect() as &mut dyn Zk).children("/").expect("the read succeeds");
+    assert!(names.contains(&"kept".to_string()), "{names:?}");
+    assert!(directory.path().join(format!("coordination-{port}/journal")).exists());
 }
 
 #[test]

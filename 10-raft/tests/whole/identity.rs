@@ -105,7 +105,7 @@ fn single_member_grows_to_three() {
     drop(m1);
 
     cluster.run(0, &[]);
-    expect_text("a longer list alone is refused", "to grow it, stop the new members", &cluster.refusal(0));
+    expect_text("a longer list alone is refused", "to grow it, start all members", &cluster.refusal(0));
 
     for member in 0..3 {
         cluster.run(member, &["--initial-members", "1"]);
@@ -120,43 +120,18 @@ fn single_member_grows_to_three() {
 }
 
 #[test]
-fn only_initial_member_warns_if_the_others_never_reply() {
-    let mut cluster = Cluster::new("serve");
-
-    cluster.run(0, &["--initial-members", "1"]);
-
-    cluster.wait_for_log(0, "m1 starts a new, empty cluster, although some members");
-}
-
-#[test]
-fn grown_cluster_without_its_first_member_starts_no_second_one() {
-    const GROWN: [&str; 2] = ["--initial-members", "1"];
-    let mut cluster = Cluster::new("serve");
-    for member in 0..3 {
-        cluster.run(member, &GROWN);
-    }
-    for command in ["learn m2", "promote m2", "learn m3", "promote m3", "remove m1"] {
-        wait_for(command, || cluster.shell(&["-c", command]).0.then_some(()));
-    }
-    put(&mut cluster.client(), 1);
-    cluster.kill_all();
-
-    cluster.wipe(1);
-    cluster.run(1, &GROWN);
-    // A new cluster would start within 10 election timeouts, which are 5 s.
-    let (has_written, printed) = cluster.shell(&["-t", "6", "-c", "!new value"]);
-
-    expect_that("a member that is not initial starts no cluster", "a timeout", !has_written, printed);
-}
-
-#[test]
 fn local_cluster_stops_if_its_members_cannot_start() {
     let data = tempfile::tempdir().expect("a temporary directory can be created");
     let file = data.path().join("file");
     std::fs::write(&file, "").expect("the file can be written");
     let port = reserve_ports(2);
     let up = raft().args(["up", "--count", "1", "--port", &port.to_string(), "--data"]).arg(&file).output();
-    expect_usage_error("`up` reports the failure", "1 of 1 members could not start", up);
+    expect_usage_error("`up` reports the failure", "m1 could not start", up);
+    let first_port = reserve_ports(6);
+    let _taken = std::net::TcpListener::bind(("127.0.0.1", first_port + 4)).expect("the port is reserved");
+    let up =
+        raft().args(["up", "--port", &first_port.to_string(), "--data"]).arg(data.path().join("up")).output();
+    expect_usage_error("one member of three is enough", "m3 could not start", up);
     let all = raft().args(["coordination", "--force-new-cluster", "--data"]).arg(&file).output();
     expect_usage_error("only one named member can force a new cluster", "<NAME>", all);
 }

@@ -29,6 +29,7 @@ mod storms;
 #[cfg(target_os = "linux")]
 mod cluster;
 #[cfg(target_os = "linux")]
+mod first_start;
 mod full_disk;
 #[cfg(target_os = "linux")]
 mod identity;

@@ -320,7 +320,7 @@ fn malformed_request_affects_only_its_sender() {
 }
 
 #[test]
-fn follower_restored_from_a_backup_catches_up() {
+fn follower_restored_from_a_backup_must_rejoin_on_an_empty_directory() {
     let mut cluster = Cluster::start();
     let mut client = cluster.client();
     put(&mut client, 0);
@@ -337,10 +337,42 @@ fn follower_restored_from_a_backup_catches_up() {
     cluster.kill(restored);
     copy_directory(&backup, &cluster.folder(restored));
     cluster.run(restored, &[]);
+    let refusal = cluster.refusal(restored);
+    expect_that(
+        "an old directory is refused",
+        "is an old copy",
+        refusal.contains("is an old copy"),
+        &refusal,
+    );
+
+    cluster.wipe(restored);
+    cluster.run(restored, &[]);
     cluster.converge();
     cluster.kill((restored + 1) % 3);
     put(&mut client, 10);
-    expect_value("the restored member counts toward a majority", "keys:", 11, values(&mut client).len());
+    expect_value("the rejoined member counts toward a majority", "keys:", 11, values(&mut client).len());
+}
+
+#[test]
+fn refused_backup_can_force_a_new_cluster() {
+    let mut cluster = Cluster::start();
+    put(&mut cluster.client(), 1);
+    cluster.wait_for_journal(0, &encoded_put(1));
+    let backup = cluster.directory.path().join("backup");
+    cluster.kill(0);
+    copy_directory(&cluster.folder(0), &backup);
+    cluster.run(0, &[]);
+    put(&mut cluster.client(), 2);
+    cluster.converge();
+    cluster.kill(0);
+    copy_directory(&backup, &cluster.folder(0));
+    cluster.run(0, &[]);
+    cluster.refusal(0);
+    cluster.kill_all();
+
+    cluster.run(0, &["--force-new-cluster"]);
+
+    expect("the forced cluster has the backup's data", vec!["v1".to_string()], values(&mut cluster.client()));
 }
 
 #[test]

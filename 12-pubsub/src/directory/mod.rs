@@ -83,6 +83,8 @@ pub struct Layout {
     pub has_brokers: bool,
     /// The timeouts that all nodes use.
     pub pace: Pace,
+    /// Whether a server of an ensemble that starts with an empty disk asks all others whether they have data.
+    pub asks_first: bool,
 }
 
 impl Layout {

@@ -26,8 +26,13 @@ impl Service {
         let [_, .., last] = layout.servers()[..] else {
             return Service::Alone(coordination::node::Node::Server(Box::new(Server::new(settings))));
         };
-        let pace = Pace { election: election / 2, heartbeat: election / 10, ..Pace::default() };
-        let member = Member::new(Config::of(layout.servers().iter().copied()), last.0 + 1, pace);
+        let servers = layout.servers();
+        let listed_nodes = Some(servers.len() as u32);
+        let pace = Pace { election: election / 2, heartbeat: election / 10, listed_nodes, ..Pace::default() };
+        let mut member = Member::new(Config::of(servers.iter().copied()), last.0 + 1, pace);
+        if layout.asks_first {
+            member = member.among(servers.iter().copied()).asking_first();
+        }
         // Pass `me` as the node id of the clients. Members need not forward requests, because clients find
         // the Raft leader themselves.
         Service::Member(ensemble::Node::Member(Box::new(Replica::new(member, me, settings))))

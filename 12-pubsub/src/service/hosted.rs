@@ -45,7 +45,14 @@ impl RandomSource for ServerRandom<'_, '_> {
 impl Hosted {
     pub fn new(id: NodeId, role: Role) -> Self {
         let members = [DIRECTORY].into();
-        let layout = Layout { kind: Kind::Central, members, records: 0, has_brokers: true, pace: PACE };
+        let layout = Layout {
+            kind: Kind::Central,
+            members,
+            records: 0,
+            has_brokers: true,
+            pace: PACE,
+            asks_first: false,
+        };
         Hosted { id, node: Node::new(Directory::new(id, &layout), role, PACE), storage: Contents::default() }
     }
 

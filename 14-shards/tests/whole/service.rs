@@ -253,10 +253,10 @@ fn store_does_not_start_if_a_whole_group_has_lost_its_data() {
     expect(&mut store.connect(), "GET x", "1");
 }
 
-/// Two members lose their disks while the third is down, so they start an empty group that refuses the only copy of
-/// the second write. The only backup is older than that write.
+/// Two members lose their disks while the third is down, which has the only copy of the second write. The only
+/// backup is older than that write.
 #[test]
-fn refused_member_and_one_backup_restore_their_group() {
+fn remaining_member_and_one_backup_restore_their_group() {
     let directory = tempfile::tempdir().unwrap();
     let mut store = store(directory.path(), 1);
     let lost = ["g1m1", "g1m2"];
@@ -276,20 +276,19 @@ fn refused_member_and_one_backup_restore_their_group() {
         fs::remove_dir_all(store.data().join(member)).unwrap();
         store.restart(member);
     }
-    store.wait_for("group 1 has lost its data");
-    store.restart("g1m3");
-    store.wait_for("belongs to a different cluster than g1m1 and g1m2");
+    store.wait_for("g1m1 waits and starts no cluster, because g1m3 has not said");
 
-    store.kill("g1m3");
     for member in lost {
         store.kill(member);
         fs::remove_dir_all(store.data().join(member)).unwrap();
     }
     fs::rename(backup, store.data().join("g1m1")).unwrap();
+    for member in ["g1m1", "g1m3"] {
+        fs::remove_file(store.data().join(member).join("starts.json")).unwrap();
+    }
     for member in ["g1m1", "g1m2", "g1m3"] {
         store.restart(member);
     }
-    // The gateway refuses the group until it has probed it again.
     wait_for("the gateway serves the group", || (store.connect().call("GET a") == "1").then_some(()));
     expect(&mut store.connect(), "MGET a b", "[1 2]");
 }

@@ -51,11 +51,11 @@ impl Server {
         Self::start(port, command)
     }
 
-    /// Starts lab 06's server without `--data`, so that it loses all state when it exits.
+    /// Starts lab 06's server with `--in-memory`, so that it loses all state when it exits.
     pub fn in_memory() -> Self {
         let port = reserve_ports(1);
         let mut command = Command::new(coordination());
-        command.args(["serve", "--port", &port.to_string()]);
+        command.args(["serve", "--port", &port.to_string(), "--in-memory"]);
         Self::start(port, command)
     }
 

@@ -3,6 +3,7 @@
 use coordination::front::remote::Remote;
 use coordination::node::Output;
 use simnet::test_kit::{Program, reserve_ports};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -14,9 +15,24 @@ pub struct Server {
 
 impl Server {
     /// Starts a server on `port` (0 picks a free port) with additional flags, and waits until it is ready.
+    /// It keeps its data in memory, unless the flags have `--data`.
     pub fn start(port: &str, flags: &[&str]) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_coordination"));
-        let program = Program::start(command.args(["serve", "--port", port]).args(flags));
+        command.args(["serve", "--port", port]).args(flags);
+        if !flags.contains(&"--data") {
+            command.arg("--in-memory");
+        }
+        Self::start_command(&mut command)
+    }
+
+    /// Starts a server with the default storage in `directory`, and waits until it is ready.
+    pub fn start_in(directory: &Path, port: &str) -> Self {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_coordination"));
+        Self::start_command(command.current_dir(directory).args(["serve", "--port", port]))
+    }
+
+    fn start_command(command: &mut Command) -> Self {
+        let program = Program::start(command);
         let line = program.stderr.wait_for("clients on ");
         let (_, rest) = line.split_once("clients on ").expect("the line contains this text");
         let address = rest.split(';').next().expect("`split` yields at least one item").to_string();

@@ -10,7 +10,7 @@ use raft::node::Notice;
 use raft::store::{Command, Op, Store};
 use raft::{Member, Message, Node, Output};
 use simnet::local::address::{listen_address, port_advice};
-use simnet::local::child::{serve_member, warn_of_volatile_state};
+use simnet::local::child::serve_member;
 use simnet::local::gateway::Gateway;
 use simnet::local::node::{NodeError, Options};
 use simnet::local::peers::Host;
@@ -35,9 +35,12 @@ pub struct Serve {
     name: String,
     #[command(flatten)]
     members: Members,
-    /// The data directory. Without one, the member loses its data when it exits
+    /// The data directory [default: raft-NAME-PORT, such as raft-m1-7101]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    /// Keep the data in memory instead, so that the member loses it when it exits
+    #[arg(long, conflicts_with = "data")]
+    in_memory: bool,
     #[command(flatten)]
     member_args: MemberArgs,
 }
@@ -49,6 +52,7 @@ impl Serve {
     /// Fails if the member list, a port or the data directory cannot be used.
     pub fn run(self) -> anyhow::Result<ExitCode> {
         let hosts = self.members.hosts()?;
+        let data = self.data_directory(&hosts)?;
         let node = |member: Member<Store>, _| {
             Node::Member(Box::new(member.with_deletions(is_deletion).with_admission_control()))
         };
@@ -57,7 +61,26 @@ impl Serve {
             notice: notice_of,
             disk_space: |is_full| Message::DiskSpace { is_full },
         };
-        self.member_args.serve(&self.name, &hosts, self.data, node, gateway::open_with_sender, service)
+        self.member_args.serve(&self.name, &hosts, data, node, gateway::open_with_sender, service)
+    }
+
+    /// Returns the data directory, or `None` if the member keeps its data in memory.
+    fn data_directory(&self, hosts: &[Host]) -> anyhow::Result<Option<PathBuf>> {
+        if self.in_memory {
+            return Ok(None);
+        }
+        let port = hosts[find_member(&self.name, hosts)?.index()].port;
+        let default = PathBuf::from(format!("raft-{}-{port}", self.name));
+        Ok(Some(self.data.clone().unwrap_or(default)))
+    }
+}
+
+/// Returns the ID of the member `name`, or fails if `hosts` does not have that member.
+fn find_member(name: &str, hosts: &[Host]) -> anyhow::Result<NodeId> {
+    let count = hosts.len() as u32;
+    match (0..count).find(|index| name == format!("m{}", index + 1)) {
+        Some(index) => Ok(NodeId(index)),
+        None => bail!("the member must be one of m1–m{count}, got `{name}`"),
     }
 }
 
@@ -126,11 +149,8 @@ impl MemberArgs {
         }
         let pace = self.timeouts.pace()?;
 
+        let me = find_member(name, hosts)?;
         let mut names: Vec<Name> = (1..=nodes).map(|number| format!("m{number}").into()).collect();
-        let Some(index) = names.iter().position(|member| **member == *name) else {
-            bail!("the member must be one of m1–m{nodes}, got `{name}`");
-        };
-        let me = NodeId(index as u32);
         // All external clients share one node id, which is the next one after the last member's.
         let clients = NodeId(nodes);
         names.push("clients".into());
@@ -171,8 +191,6 @@ impl MemberArgs {
             let (gateway, sender) = open(listener, clients);
             if let Some(directory) = data {
                 tokio::spawn(disk_watch::watch(directory, sender, disk_space));
-            } else {
-                warn_of_volatile_state(name);
             }
             Ok(Some(gateway))
         };
@@ -183,9 +201,15 @@ impl MemberArgs {
         // The node id that stands for the external clients needs no address, so this member's own host serves
         // as a placeholder.
         let hosts: Vec<_> = hosts.iter().chain([own]).cloned().collect();
+        let storage = match &options.data {
+            Some(directory) => format!("its data is in {}", directory.display()),
+            None => "its data is in memory only".to_string(),
+        };
         let print_notice = |output: &P::Output| {
             match notice(output) {
-                Some(Notice::Serves) => warn(format_args!("{name} serves clients on {for_clients}")),
+                Some(Notice::Serves) => {
+                    warn(format_args!("{name} serves clients on {for_clients}; {storage}"))
+                }
                 Some(notice) => warn(format_args!("{name} {notice}")),
                 None => {}
             }

@@ -47,7 +47,7 @@ impl Up {
 /// `arguments` returns the command line for a member's name. `hint` is printed once the cluster is ready.
 ///
 /// # Errors
-/// Fails if a member cannot be started, or if half of them exit before the cluster is ready.
+/// Fails if a member cannot be started, or if one fails before it serves clients.
 pub async fn run_all(
     count: u16,
     data: &Path,
@@ -63,7 +63,6 @@ pub async fn run_all(
     }
 
     let mut served = Vec::new();
-    let mut failed: u16 = 0;
     loop {
         let event = tokio::select! {
             () = signals.arrive() => break,
@@ -77,20 +76,14 @@ pub async fn run_all(
                 served.push(name);
             }
             Some((name, ChildEvent::Exited { status, arguments })) => {
-                warn(format_args!("{name} exited: {status}"));
-                if served.contains(&name) {
-                    warn(format_args!("restart it with: raft {arguments}"));
-                }
-                // An exit counts as a failure to start only until the cluster is ready.
-                if served.is_empty() {
-                    failed += 1;
-                }
-                if 2 * failed >= count {
+                // A member that a signal has ended was stopped on purpose.
+                let has_failed = status.code().is_some_and(|code| code != 0);
+                if served.is_empty() || (has_failed && !served.contains(&name)) {
                     // Returning drops the other members, which kills them.
-                    bail!(
-                        "{failed} of {count} members could not start, so the cluster has no majority; next: see their errors above"
-                    );
+                    bail!("{name} could not start ({status}); next: see its error above");
                 }
+                warn(format_args!("{name} exited: {status}"));
+                warn(format_args!("restart it with: raft {arguments}"));
             }
             Some(_) => {}
             None => return Ok(ExitCode::FAILURE),

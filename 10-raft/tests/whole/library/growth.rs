@@ -35,7 +35,7 @@ fn grow_after_a_mistake(listed_by_m1: usize) {
         assert_eq!(balance(&m2).await, Ok(1000));
     };
     check_stderr(scenario, |stderr| {
-        let reason = "m2 waits and starts no cluster, because the initial member m1";
+        let reason = "m2 waits and starts no cluster, because m1 has not said";
         assert_eq!(stderr.matches(reason).count(), 1, "{stderr}");
     });
 }

@@ -54,6 +54,7 @@ impl Serve {
         let pace = self.cluster.timeouts.pace()?;
         if !is_gateway(me) {
             let members = NUMBERING.members(NUMBERING.group(me));
+            let pace = raft::Pace { listed_nodes: Some(members.clone().count() as u32), ..pace };
             let member = raft::Member::new(raft::Config::of(members.clone()), NODES, pace);
             let member = member.among(members).asking_first().with_deletions(Request::needs_no_space);
             return Ok(Node::Member(Box::new(member)));
@@ -182,7 +183,7 @@ impl Serve {
                 warn(format_args!("{name}: {}", no_leader(*group, self.command_timeout())))
             }
             Output::Mismatch(mismatch) => warn(format_args!("{name}: {mismatch}")),
-            Output::Noticed(notice) => warn(format_args!("{name} {notice}")),
+            Output::Noticed(notice) => warn(format_args!("{name} {}", notice.describe(super::cluster::name))),
         }
     }
 }

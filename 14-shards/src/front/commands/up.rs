@@ -6,6 +6,7 @@ use crate::front::node::Output;
 use crate::placement::GroupId;
 use anyhow::bail;
 use raft::front::supervisor::{ChildEvent, Supervisor};
+use raft::node::Notice;
 use simnet::NodeId;
 use simnet::lab::block_on;
 use simnet::local::child::Signals;
@@ -49,6 +50,8 @@ impl Up {
         let mut started = BTreeSet::from([GroupId::DIRECTORY]);
         // The groups that have lost a member during the start. A group cannot elect a leader after losing two.
         let mut degraded = BTreeSet::new();
+        // The new groups that have reported a missing reply. They cannot start without all of their members.
+        let mut waiting = BTreeSet::new();
         let mut is_ready = false;
         while let Some((name, event)) = nodes.next().await? {
             match event {
@@ -62,6 +65,9 @@ impl Up {
                 }
                 ChildEvent::Output(Output::Mismatch(mismatch)) if !is_ready => {
                     bail!("the store did not start: {mismatch}");
+                }
+                ChildEvent::Output(Output::Noticed(Notice::AwaitsReply(node))) => {
+                    waiting.insert(NUMBERING.group(node));
                 }
                 ChildEvent::Exited { status, arguments } => {
                     let node = find(&name)?;
@@ -77,6 +83,12 @@ impl Up {
                     warn(format_args!("{name} exited ({status}); restart it with: shards {arguments}"));
                 }
                 _ => {}
+            }
+            if !is_ready && let Some(group) = waiting.intersection(&degraded).next() {
+                bail!(
+                    "the store did not start, because a member of the new group {} exited; next: see its error above",
+                    group.0
+                );
             }
         }
         bail!("all nodes have exited")

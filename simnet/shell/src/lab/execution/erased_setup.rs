@@ -371,7 +371,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         if let Some(count) = self.0.initial_members() {
             membership = membership.with_initial_members(count);
         }
-        let process = self.0.cluster().build(options.me)?;
+        let process = self.0.cluster_for_manual_start().build(options.me)?;
         let needs_storage = self.0.bounds().may_crash.contains(&options.me);
         Some(serve_narrated(process, options.clone(), membership, needs_storage, hosts, open, done, within))
     }

@@ -287,6 +287,12 @@ pub trait Setup:
         false
     }
 
+    /// Returns the cluster from which a manually started node is built. Such a node can lose its disk at any time, so it
+    /// may need precautions that an experiment's nodes do not.
+    fn cluster_for_manual_start(&self) -> Cluster<Self::Node> {
+        self.cluster()
+    }
+
     /// Returns a remark without which `output` would mislead. A manually started node prints its first one to stderr.
     fn remark(output: &<Self::Node as Process>::Output) -> Option<&'static str> {
         let _ = output;

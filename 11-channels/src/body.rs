@@ -1,6 +1,7 @@
 //! The contents of a message. Provided code.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_bytes::ByteBuf;
 use std::fmt;
 use std::sync::Arc;
 
@@ -64,7 +65,7 @@ impl Serialize for Body {
 impl<'de> Deserialize<'de> for Body {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if !deserializer.is_human_readable() {
-            return Ok(Body(<&[u8]>::deserialize(deserializer)?.into()));
+            return Ok(ByteBuf::deserialize(deserializer)?.into_vec().into());
         }
         Ok(match Readable::deserialize(deserializer)? {
             Readable::Text(text) => text.as_str().into(),

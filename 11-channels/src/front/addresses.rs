@@ -110,6 +110,11 @@ impl AddressBook {
         self.list.get(node.index()).is_some_and(|entry| entry == SPARE)
     }
 
+    /// Returns the number of listed nodes, which are the entries of the list that are not spare.
+    pub(crate) fn listed(&self) -> u32 {
+        self.list.iter().filter(|entry| *entry != SPARE).count() as u32
+    }
+
     /// Returns the number of IDs whose addresses are known.
     pub(crate) fn known(&self) -> u32 {
         self.routes.borrow().len() as u32

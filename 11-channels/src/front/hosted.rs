@@ -1,10 +1,11 @@
 //! The process that runs inside an application: a [`Node`] whose cluster can grow. Provided code.
 
 use crate::front::addresses::AddressBook;
-use crate::message::Message;
+use crate::message::{Event, Message};
 use crate::node::Node;
 use crate::peer::{Ctx, Timer};
 use crate::user::Output;
+use raft::node::Notice;
 use simnet::{Context, NodeId, Process};
 use std::convert::identity;
 use std::hash::{Hash, Hasher};
@@ -25,8 +26,18 @@ impl Hosted {
     /// Runs one of the node's handlers.
     fn run(&mut self, ctx: &mut Context<'_, Self>, handler: impl FnOnce(&mut Node, &mut Ctx<'_>)) {
         self.node.set_fanout(self.scaled_fanout());
+        let awaited_before = self.node.peer().member().awaited_node();
         // Only a simulated application has outputs.
         ctx.part(identity, identity, |part| handler(&mut self.node, part));
+
+        let awaited = self.node.peer().member().awaited_node();
+        if let Some(node) = awaited
+            && awaited != awaited_before
+        {
+            let notice = Notice::AwaitsReply(node).describe(|node| format!("n{}", node.0 + 1));
+            let program = NodeId(self.book.list.len() as u32);
+            ctx.send(program, Message::Event(Event::Notice(notice)));
+        }
 
         let leads = self.node.peer().member().leads();
         if leads != *self.leads.borrow() {

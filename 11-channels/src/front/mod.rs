@@ -3,7 +3,8 @@
 //! | module | contents |
 //! |---|---|
 //! | [`program`] | an API modeled on `tokio::sync::mpsc` |
-//! | `json` | [`Json`](crate::Json), a message whose type is checked |
+//! | `encoding`, `nulls` | how a message becomes bytes, and is checked |
+//! | `json` | [`Json`](crate::Json), a message that travels as JSON |
 //! | [`long`] | messages that are too large for a channel |
 //! | `grpc`, `incoming`, `outage` | the transport between nodes |
 //! | `addresses`, `joining`, `callback`, `hosted` | nodes that join with an unlisted address |
@@ -12,11 +13,13 @@
 mod addresses;
 mod callback;
 pub mod commands;
+mod encoding;
 mod grpc;
 mod hosted;
 mod incoming;
 mod joining;
 pub(crate) mod json;
 pub mod long;
+mod nulls;
 mod outage;
 pub mod program;

@@ -7,7 +7,8 @@ use crate::front::addresses::{AddressBook, address_of};
 use crate::front::grpc::{self, Transport};
 use crate::front::hosted::Hosted;
 use crate::front::long::{Fetched, Lost, Offer, Offers};
-use crate::front::{callback, joining};
+use crate::front::nulls::{self, Format};
+use crate::front::{callback, encoding, joining};
 use crate::gossip::OVERHEAD;
 use crate::message::{Call, Event, Message, Outcome, Sending};
 use crate::node::{Node, User};
@@ -80,10 +81,7 @@ pub enum RecvError {
     #[error("the node has shut down")]
     Closed,
     /// A message could not be decoded as the receiver's type, and is discarded. The receiver remains usable.
-    #[error(
-        "received a message that is not of type {0}; next: use the same type at both ends. A plain type must be put inside `Json` if it \
-         has a `serde_json::Value`, or serde's `tag`, `untagged` or `skip_serializing_if`, which postcard cannot decode"
-    )]
+    #[error("received a message that does not fit the type {0}; next: use the same type at both ends")]
     Malformed(&'static str),
     /// This many broadcasts were dropped because the listener's buffer was full.
     #[error("the listener's buffer was full; broadcasts missed: {0}")]
@@ -310,8 +308,11 @@ impl Channels {
         let buffer = options.pace.buffer;
         let initial_members = book.voters;
         let membership = Membership::new("11-channels", (0..count).map(NodeId))
-            .with_initial_members(initial_members as usize);
-        let peer = Peer::new(me, count, initial_members, options.pace);
+            .with_initial_members(initial_members as usize)
+            .with_unassigned_ids((count - book.listed()) as usize);
+        let mut pace = options.pace;
+        pace.log.listed_nodes = Some(book.listed());
+        let peer = Peer::new(me, count, initial_members, pace);
         let node = Node::new(peer, User::Program(NodeId(count)));
         let (leadership, leads) = watch::channel(false);
         let node = Hosted { node, book: book.clone(), fanout: options.pace.fanout, leads: leadership };
@@ -567,15 +568,8 @@ fn encode<T: Serialize>(message: &T, refusal: Option<String>) -> Result<Vec<u8>,
     if let Some(refusal) = refusal {
         return Err(SendError::Malformed(refusal));
     }
-    let bytes = postcard::to_allocvec(message).map_err(|error| {
-        // postcard discards the text of a type's own error, but serde_json keeps it.
-        match serde_json::to_writer(io::sink(), message) {
-            Err(own) if error == postcard::Error::SerdeSerCustom => SendError::Malformed(own.to_string()),
-            _ => {
-                SendError::Malformed(format!("postcard cannot encode it ({error}); next: wrap it in `Json`"))
-            }
-        }
-    })?;
+    nulls::check(message, Format::Cbor).map_err(|error| SendError::Malformed(error.to_string()))?;
+    let bytes = encoding::encode(message).map_err(SendError::Malformed)?;
     if bytes.len() > MAX_MESSAGE_BYTES {
         let why = format!(
             "it must be at most {MAX_MESSAGE_BYTES} bytes, got {}; next: send it with `offer`",
@@ -605,13 +599,12 @@ impl Drop for SendingEnd {
 ///
 /// # Encoding
 ///
-/// Prefer [`Json<T>`](crate::Json) as the message type. A plain `T` is encoded with [postcard](https://docs.rs/postcard),
-/// which is more compact, but stores neither names nor types:
+/// A message travels as CBOR, with the names of its fields and variants, so the two ends may order them differently.
+/// `recv` fails unless the receiver's type holds everything that was sent: on an unknown variant, an unknown or missing
+/// field, or a number that does not fit. `send` refuses `Some(None)` and `Some(())`, which would arrive as `None`.
 ///
-/// - The receiver needs exactly the same type, and may not notice another one. An `i32` of 21 arrives as a `u32` of 42,
-///   and reordered fields swap their values.
-/// - `T` cannot contain a `serde_json::Value`, or use serde's `tag`, `untagged`, `flatten` or `skip_serializing_if`. Such
-///   a message can count as delivered although `recv` fails.
+/// No encoding can reveal that a value has changed its meaning, for example its unit, or its position among the
+/// elements of a tuple that have one type. A missing field that is an `Option` or has a default is no error.
 pub struct Sender<T> {
     end: Arc<SendingEnd>,
     of: PhantomData<fn(T)>,
@@ -697,7 +690,7 @@ pub struct Receiver<T> {
     of: PhantomData<fn() -> T>,
 }
 
-impl<T: DeserializeOwned> Receiver<T> {
+impl<T: Serialize + DeserializeOwned> Receiver<T> {
     /// Waits for the next message. This is cancel safe: if the future is dropped while it waits, no message
     /// is consumed.
     ///
@@ -716,10 +709,7 @@ impl<T: DeserializeOwned> Receiver<T> {
         if let Some(receiver) = self.number {
             self.node.call(Call::Took { receiver, count: 1 });
         }
-        match postcard::take_from_bytes(arrived.body.bytes()) {
-            Ok((message, [])) => Ok(message),
-            _ => Err(RecvError::Malformed(std::any::type_name::<T>())),
-        }
+        encoding::decode(arrived.body.bytes()).ok_or(RecvError::Malformed(std::any::type_name::<T>()))
     }
 }
 

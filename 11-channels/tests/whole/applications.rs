@@ -23,7 +23,7 @@ fn addresses(count: u16) -> Vec<String> {
     (first..first + count).map(|port| format!("127.0.0.1:{port}")).collect()
 }
 
-async fn pass<R: DeserializeOwned>(
+async fn pass<R: Serialize + DeserializeOwned>(
     node: &Channels,
     channel: &str,
     message: impl Serialize,
@@ -62,11 +62,81 @@ async fn encoding_errors_name_their_cause() {
 
     let tuple_keys = node.broadcast("a", &Json(BTreeMap::from([((1, 2), 3)]))).unwrap_err();
     let not_a_number = node.broadcast("a", &Json(f64::NAN)).unwrap_err();
-    let plain = pass::<Job>(&node, "a", Job::Sweep { floor: 1, room: 2 }).await.unwrap_err();
+    let nested_nulls = [
+        node.broadcast("a", &vec![Some(None::<u8>)]),
+        node.broadcast("a", &Some(())),
+        node.broadcast("a", &Json(Some(None::<u8>))),
+        node.broadcast("a", &Json(Some(f64::NAN))),
+    ];
 
     assert!(tuple_keys.to_string().contains("key must be a string"), "{tuple_keys}");
     assert!(not_a_number.to_string().contains("encoded as null"), "{not_a_number}");
-    assert!(plain.to_string().contains("inside `Json`"), "{plain}");
+    for error in nested_nulls.map(Result::unwrap_err) {
+        assert!(error.to_string().contains("would arrive as `None`"), "{error}");
+    }
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Size {
+    width: u32,
+    height: u32,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+enum Light {
+    Red,
+    Green,
+}
+
+#[tokio::test]
+async fn plain_messages_are_decoded_by_name() {
+    let node = Channels::join(0, &addresses(1), Options::default()).await.unwrap();
+    let reordered_job = json!({"room": 2, "floor": 1, "type": "Sweep"});
+
+    assert_eq!(pass(&node, "a", 21_i32).await, Ok(21_u32));
+    assert_eq!(pass(&node, "b", json!({"height": 2, "width": 1})).await, Ok(Size { width: 1, height: 2 }));
+    assert_eq!(pass(&node, "c", reordered_job).await, Ok(Job::Sweep { floor: 1, room: 2 }));
+    assert_eq!(pass(&node, "d", "Green").await, Ok(Light::Green));
+}
+
+#[tokio::test]
+async fn plain_message_may_have_what_json_lacks() {
+    let node = Channels::join(0, &addresses(1), Options::default()).await.unwrap();
+    let tuple_keys = BTreeMap::from([((1, 2), u128::MAX)]);
+    let long_text = "x".repeat(100_000);
+
+    assert_eq!(pass(&node, "a", &tuple_keys).await, Ok(tuple_keys.clone()));
+    assert_eq!(pass(&node, "b", Some(f64::INFINITY)).await, Ok(Some(f64::INFINITY)));
+    assert_eq!(pass(&node, "c", [3, 1, 2]).await, Ok(BTreeSet::from([1, 2, 3])));
+    assert_eq!(pass(&node, "d", &long_text).await, Ok(long_text.clone()));
+}
+
+#[tokio::test]
+async fn plain_message_never_arrives_as_another_value() {
+    let node = Channels::join(0, &addresses(1), Options::default()).await.unwrap();
+    let extended_job = json!({"type": "Sweep", "floor": 1, "room": 2, "wet": true});
+
+    let errors = [
+        ("a negative number", pass::<u32>(&node, "a", -1).await.err()),
+        ("a large number", pass::<u8>(&node, "b", 256).await.err()),
+        ("a rounded float", pass::<f32>(&node, "c", 0.1_f64).await.err()),
+        ("a number as a variant", pass::<Light>(&node, "d", 1).await.err()),
+        ("an unknown variant", pass::<Light>(&node, "e", "Amber").await.err()),
+        ("a missing field", pass::<Size>(&node, "f", json!({"width": 1})).await.err()),
+        (
+            "an unknown field",
+            pass::<Size>(&node, "g", json!({"width": 1, "height": 2, "depth": []})).await.err(),
+        ),
+        ("an unknown field beside a tag", pass::<Job>(&node, "h", extended_job).await.err()),
+        ("a longer tuple", pass::<Vec<(u8, u8)>>(&node, "i", [(1, 2, 3)]).await.err()),
+        ("a tuple as a struct", pass::<Size>(&node, "j", (1, 2)).await.err()),
+        ("JSON as a string", pass::<String>(&node, "k", Json(21)).await.err()),
+        ("a string as JSON", pass::<Json<u32>>(&node, "l", "21").await.err()),
+    ];
+
+    for (case, error) in errors {
+        assert!(matches!(error, Some(RecvError::Malformed(_))), "{case}: {error:?}");
+    }
 }
 
 #[tokio::test]

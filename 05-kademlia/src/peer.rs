@@ -2,7 +2,7 @@
 //!
 //! Five other modules add methods to [`Peer`]: [`answer`](crate::answer) handles RPCs,
 //! [`search`](crate::search) runs lookups and stores, [`upkeep`](crate::upkeep) joins, refreshes and
-//! republishes, `poll` guards republishing over UDP, and [`disk`](crate::disk) persists state across restarts.
+//! republishes, `poll` keeps old values from spreading over UDP, and [`disk`](crate::disk) persists state across restarts.
 //!
 //! A node in [client mode](Peer::client) looks up and publishes values, but serves no requests and is never
 //! added to a routing table.
@@ -18,7 +18,7 @@ use crate::poll::Poll;
 use crate::search::Search;
 use crate::table::Table;
 use crate::value::Value;
-use crate::values::Values;
+use crate::values::{Kept, Values};
 use simnet::{NodeId, Time};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -89,7 +89,7 @@ pub(crate) enum Why {
     Gift,
     /// A FIND_VALUE that precedes the handover of the value with this key.
     Offer(Id),
-    /// A FIND_VALUE that precedes a STORE of the search with this number, which republishes a value.
+    /// A FIND_VALUE of the poll with this number.
     Poll(u32),
 }
 
@@ -140,7 +140,7 @@ pub struct Peer {
     pub(crate) has_left: bool,
     /// The searches in progress, by search number.
     pub(crate) searches: BTreeMap<u32, Search>,
-    /// The polls of the searches that republish a value, by search number.
+    /// The polls in progress, which are numbered like the searches.
     pub(crate) polls: BTreeMap<u32, Poll>,
     pending: BTreeMap<Id, PendingRequest>,
     started: Time,
@@ -475,21 +475,27 @@ impl Peer {
         self.transfer_timeouts.remove(&receiver.id);
         let now = ctx.now();
         let Some(kept) = self.values.get(key, now).cloned() else { return self.give(receiver, ctx) };
-        let is_needed = match (answer, receiver.address) {
-            (Message::Nodes { .. }, _) => true,
-            // Only a node of the same cluster reports the real TTL of its value.
-            (Message::Found { value, lives, .. }, Address::Node(_)) => {
-                *value != kept.value && *lives < kept.expires - now
+        match (answer, receiver.address) {
+            (Message::Nodes { .. }, Address::Udp(..)) => {
+                self.hand_over_after_poll(receiver, key, kept.value, ctx)
             }
-            _ => false,
-        };
-        if !is_needed {
-            return self.give(receiver, ctx);
+            (Message::Nodes { .. }, Address::Node(_)) => self.send_store(receiver, key, kept, Why::Gift, ctx),
+            // Only a node of the same cluster reports the real TTL of its value.
+            (Message::Found { value, lives, .. }, Address::Node(_))
+                if *value != kept.value && *lives < kept.expires - now =>
+            {
+                self.send_store(receiver, key, kept, Why::Gift, ctx);
+            }
+            _ => self.give(receiver, ctx),
         }
+    }
 
+    /// Sends `receiver` a STORE of `kept`, with its remaining TTL and without any further question.
+    pub(crate) fn send_store(&mut self, receiver: Contact, key: Id, kept: Kept, why: Why, ctx: &mut Ctx<'_>) {
         let rpc = self.random_id();
-        let store = Message::Store { rpc, me: self.id, key, value: kept.value, lives: kept.expires - now };
-        self.await_reply(rpc, Some(receiver.id), receiver.address, Why::Gift, ctx);
+        let store =
+            Message::Store { rpc, me: self.id, key, value: kept.value, lives: kept.expires - ctx.now() };
+        self.await_reply(rpc, Some(receiver.id), receiver.address, why, ctx);
         self.send(receiver.address, store, ctx);
     }
 

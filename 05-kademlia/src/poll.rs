@@ -1,8 +1,8 @@
 //! Keeps a replica that has missed an update from undoing it over UDP. Provided code.
 //!
-//! The wire format has no TTL, so the last STORE wins, however old its value is. Before a node republishes a value, it
-//! therefore **polls** the receivers: it asks each for its own value. The value that most of them have counts as the
-//! current one, because an update goes to all replicas, and few of them miss it.
+//! The wire format has no TTL, so the last STORE wins, however old its value is. Before a node republishes a value or
+//! hands it over, it therefore **polls** the other replicas: it asks each for its own value. The value that most of them
+//! have counts as the current one, because an update goes to all replicas, and few of them miss it.
 
 use crate::contact::Contact;
 use crate::id::Id;
@@ -17,18 +17,27 @@ use std::collections::BTreeMap;
 /// In a tie, a node gives up its value once less than the refresh interval divided by this remains of the TTL.
 const LAST_POLL_DIVISOR: u32 = 6;
 
-/// The questions that replace the STORE requests of one search.
+/// The questions that precede the STORE requests of one value.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Poll {
     pub key: Id,
-    /// This node's value when the search began.
+    /// This node's value when the poll began.
     value: Value,
+    /// The new contact to which the value is handed over. If this is `None`, a search with the poll's number
+    /// republishes it to the respondents.
+    newcomer: Option<Contact>,
     /// The number of questions that have neither an answer nor a timeout yet.
     pub pending: usize,
     /// The nodes that have answered.
     respondents: Vec<Contact>,
     /// How many of them have each value.
     holders: BTreeMap<Value, usize>,
+}
+
+impl Poll {
+    fn new(key: Id, value: Value, newcomer: Option<Contact>) -> Self {
+        Poll { key, value, newcomer, pending: 0, respondents: Vec::new(), holders: BTreeMap::new() }
+    }
 }
 
 impl Peer {
@@ -41,13 +50,42 @@ impl Peer {
         }
         let Some(Kept { value, .. }) = self.values.get(key, ctx.now()).cloned() else { return };
 
-        // A search that has found no other node has ended without a poll.
-        self.polls.retain(|number, _| self.searches.contains_key(number));
-        let poll = Poll { key, value, pending: 0, respondents: Vec::new(), holders: BTreeMap::new() };
-        self.polls.insert(self.begun, poll);
+        // A search that has found no other node has ended without a question.
+        self.polls.retain(|number, poll| poll.pending > 0 || self.searches.contains_key(number));
+        self.polls.insert(self.begun, Poll::new(key, value, None));
     }
 
-    /// Handles the `answer` of `respondent` to the poll of search `number`.
+    /// Hands `value` over to `newcomer`, which has none under `key`, after a poll of the other contacts closest to the
+    /// key. Otherwise an old value could gain a majority among new nodes.
+    pub(crate) fn hand_over_after_poll(
+        &mut self,
+        newcomer: Contact,
+        key: Id,
+        value: Value,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let replicas = self.table.closest(key, newcomer.id);
+        let poll = Poll { pending: replicas.len(), ..Poll::new(key, value, Some(newcomer)) };
+        self.begun = self.begun.wrapping_add(1);
+        let number = self.begun;
+        if replicas.is_empty() {
+            return self.finish_poll(number, poll, ctx);
+        }
+
+        self.polls.insert(number, poll);
+        let me = self.id;
+        for Contact { id, address } in replicas {
+            self.request(
+                Some(id),
+                address,
+                Why::Poll(number),
+                |rpc| Message::FindValue { rpc, me, key },
+                ctx,
+            );
+        }
+    }
+
+    /// Handles the `answer` of `respondent` to poll `number`.
     pub(crate) fn poll_answered(
         &mut self,
         number: u32,
@@ -72,34 +110,44 @@ impl Peer {
         self.finish_question(number, ctx);
     }
 
-    /// Counts a finished question. After the last one, sends or omits the STORE requests of search `number`.
+    /// Counts a finished question of poll `number`, and finishes the poll after the last one.
     fn finish_question(&mut self, number: u32, ctx: &mut Ctx<'_>) {
         let Some(poll) = self.polls.get_mut(&number) else { return };
         poll.pending -= 1;
-        if poll.pending > 0 {
-            return;
+        if poll.pending == 0
+            && let Some(poll) = self.polls.remove(&number)
+        {
+            self.finish_poll(number, poll, ctx);
         }
+    }
 
-        let Some(Poll { key, value, respondents, holders, .. }) = self.polls.remove(&number) else { return };
-        let republished = match self.values.get(key, ctx.now()).cloned() {
+    /// Sends or omits the STORE requests that have waited for `poll`.
+    fn finish_poll(&mut self, number: u32, poll: Poll, ctx: &mut Ctx<'_>) {
+        let Poll { key, value, newcomer, respondents, holders, .. } = poll;
+        let current = match self.values.get(key, ctx.now()).cloned() {
             Some(own) if own.value == value => self.compare_with_holders(key, own, holders, ctx),
-            // An update has arrived during the search, so the answers may be outdated.
+            // An update has arrived meanwhile, so the answers may be outdated.
             _ => None,
         };
-        let me = self.id;
-        for contact in respondents {
-            match &republished {
-                Some(kept) => {
-                    let lives = kept.expires - ctx.now();
-                    let store = |rpc| Message::Store { rpc, me, key, value: kept.value.clone(), lives };
-                    self.request(Some(contact.id), contact.address, Why::Store(number), store, ctx);
+
+        match (current, newcomer) {
+            (Some(kept), Some(newcomer)) => self.send_store(newcomer, key, kept, Why::Gift, ctx),
+            (None, Some(newcomer)) => self.give(newcomer, ctx),
+            (Some(kept), None) => {
+                for contact in respondents {
+                    self.send_store(contact, key, kept.clone(), Why::Store(number), ctx);
                 }
-                None => self.took(number, false, ctx),
+            }
+            (None, None) => {
+                for _ in respondents {
+                    self.took(number, false, ctx);
+                }
             }
         }
     }
 
-    /// Returns this node's `own` value if more nodes have it than any other. If more have another, adopts that.
+    /// Returns the value to send: this node's `own` if more nodes have it than any other. If more have another,
+    /// the node adopts that, and returns it.
     ///
     /// In a tie, no node republishes, so the value that was stored first also expires first. A node polls once more
     /// shortly before its value expires, and adopts the other one if the tie has lasted.
@@ -118,12 +166,15 @@ impl Peer {
         let refresh = self.settings.refresh;
         let until_last_poll = (own.expires - ctx.now()).saturating_sub(refresh / LAST_POLL_DIVISOR);
         match own_count.cmp(&rival_count) {
-            Ordering::Greater => return Some(own),
+            Ordering::Greater => Some(own),
             Ordering::Equal if !until_last_poll.is_zero() => {
                 ctx.set_timer(Timer::Replicate(key), until_last_poll.min(refresh));
+                None
             }
-            Ordering::Equal | Ordering::Less => self.keep(key, rival, self.settings.lifetime, ctx),
+            Ordering::Equal | Ordering::Less => {
+                self.keep(key, rival, self.settings.lifetime, ctx);
+                self.values.get(key, ctx.now()).cloned()
+            }
         }
-        None
     }
 }

@@ -1,5 +1,5 @@
 //! Works only while it is the leader. Start several, and then stop the leader or restart the server. It needs Part D,
-//! and the server needs Parts A to C. Without `--data`, a restarted server could elect a second leader at once.
+//! and the server needs Parts A to C. With `--in-memory`, a restarted server could elect a second leader at once.
 //!
 //! ```console
 //! server$ cargo run -p lab-coordination -- serve --data zk-data --debug

@@ -184,6 +184,7 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "pubsub";
     const STORM_TEST: &'static str = "part_d_all_rules_hold_in_any_storm";
     const GOAL: &'static str = GOAL;
+    const HAD_STANDALONE_REPLICAS: bool = true;
     const LEADS: Option<LeaderFn<Node>> = Some(|node| match node.role() {
         Role::Broker(broker) => broker.leads().map(|epoch| format!("group {}, epoch {epoch}", broker.group)),
         _ => None,
@@ -249,6 +250,11 @@ impl Setup for Roles {
 
     fn cluster(&self) -> Cluster<Node> {
         Roles::cluster(self)
+    }
+
+    fn is_replica(&self, node: NodeId) -> bool {
+        let layout = self.layout();
+        layout.servers().len() > 1 && layout.servers().contains(&node)
     }
 
     fn cluster_for_manual_start(&self) -> Cluster<Node> {

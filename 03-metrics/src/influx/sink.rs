@@ -235,7 +235,7 @@ impl Shared {
 /// An acknowledged line also stays there for [20 s](Bounds::settle_us), because the server may still lose it in a crash.
 /// Give [`Drain::finish`](crate::Drain::finish) more than that, or the next run sends those lines again.
 ///
-/// The sink prints a warning to stderr when it first sends a name with a backslash that InfluxDB 1 and 2 misread.
+/// A line with a backslash that InfluxDB 1 and 2 misread is not sent, and goes to the dead-letter file.
 pub struct InfluxSink {
     shared: Shared,
     thread: Option<JoinHandle<()>>,

@@ -33,17 +33,23 @@ impl Network {
     /// Starts `count` nodes, which join through the first and store `red`.
     fn with_red(count: usize) -> Self {
         let mut network = Network { nodes: Vec::new(), cut_off: BTreeSet::new(), elapsed: Duration::ZERO };
-        for index in 0..count {
+        network.join(count);
+        network.store("red", 0..count);
+        network
+    }
+
+    /// Starts `count` further nodes.
+    fn join(&mut self, count: usize) {
+        for _ in 0..count {
+            let index = self.nodes.len();
             let seeds: Vec<Address> = if index == 0 { Vec::new() } else { vec![address(0).into()] };
             let id = Id::of(format!("node {index}"));
             let make =
                 move || Node::Peer(Peer::new(id, seeds.clone(), Settings::default()).with_gateway(GATEWAY));
             let (node, sent) = Solo::start(ME, make);
-            network.nodes.push(node);
-            network.deliver(index, sent);
+            self.nodes.push(node);
+            self.deliver(index, sent);
         }
-        network.store("red", 0..count);
-        network
     }
 
     fn store(&mut self, text: &str, nodes: impl IntoIterator<Item = usize>) {
@@ -147,6 +153,22 @@ fn replica_that_returns_after_hours_hands_over_no_old_value() {
         network.run_checking(3 * HOUR, |network| network.assert_blue(present.clone()));
 
         network.assert_blue([absent]);
+    }
+}
+
+#[test]
+fn new_nodes_get_the_current_value() {
+    // Only the node that is closest to the key hands it over.
+    for outdated in 0..3 {
+        let mut network = Network::with_red(3);
+        network.run(HOUR / 2);
+        network.store("blue", (0..3).filter(|node| *node != outdated));
+
+        network.join(2);
+
+        network.assert_blue([3]);
+        network.run(2 * HOUR);
+        network.assert_blue(0..5);
     }
 }
 

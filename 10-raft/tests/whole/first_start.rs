@@ -82,8 +82,7 @@ fn new_servers_wait_for_the_one_that_has_run_alone() {
     }
 
     for member in [1, 2] {
-        cluster
-            .wait_for_log(member, "waits and starts no cluster, because m1 has not said whether it has data");
+        cluster.wait_for_log(member, "waits and starts no cluster, because m1 has not replied");
     }
 }
 

@@ -260,10 +260,11 @@ fn member_with_the_highest_last_entry_keeps_the_acknowledged_writes() {
 fn only_initial_member_rejoins_on_an_empty_directory() {
     const FLAGS: &[&str] = &["--initial-members", "1"];
     let mut cluster = Cluster::new("serve");
-    cluster.run(0, FLAGS);
+    for member in 0..3 {
+        cluster.run(member, FLAGS);
+    }
     put(&mut cluster.client(), 1);
     for member in [1, 2] {
-        cluster.run(member, FLAGS);
         let learn = format!("learn m{}", member + 1);
         let promote = format!("promote m{}", member + 1);
         let (succeeded, text) = cluster.shell(&["--timeout", "120", "-c", &learn, "-c", &promote]);

@@ -7,7 +7,7 @@
 use ciborium::Value;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The tag that marks data as CBOR, so that a message in another encoding is not mistaken for one.
@@ -34,7 +34,9 @@ pub(super) fn decode<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Option<T>
     }
 
     // The order of fields, or of a set's items, may differ, and `T` may have further fields with defaults.
-    let is_complete = parts(&read(bytes)?).is_subset(&parts(&read(&again)?));
+    let sent = count_parts(&read(bytes)?);
+    let kept = count_parts(&read(&again)?);
+    let is_complete = sent.iter().all(|(part, count)| kept.get(part) >= Some(count));
     if is_complete { Some(message) } else { None }
 }
 
@@ -47,26 +49,26 @@ fn read<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     if rest.is_empty() { Some(value) } else { None }
 }
 
-/// Returns a hash for each part of `root`, which covers the keys that lead to the part, and a scalar's value.
-fn parts(root: &Value) -> BTreeSet<u64> {
-    let mut hashes = BTreeSet::new();
+/// Counts the parts of `root` by their hashes. A hash covers the keys that lead to the part, and a scalar's value.
+fn count_parts(root: &Value) -> BTreeMap<u64, usize> {
+    let mut counts = BTreeMap::new();
     let mut unvisited = vec![(root, 0)];
     while let Some((value, path)) = unvisited.pop() {
-        hashes.insert(path);
-        match value {
+        let part = match value {
             Value::Array(items) => {
-                unvisited.extend(items.iter().map(|item| (item, extend(path, &Value::Null))))
+                unvisited.extend(items.iter().map(|item| (item, extend(path, &Value::Null))));
+                path
             }
             Value::Map(entries) => {
-                unvisited.extend(entries.iter().map(|(key, item)| (item, extend(path, key))))
+                unvisited.extend(entries.iter().map(|(key, item)| (item, extend(path, key))));
+                path
             }
-            Value::Tag(JSON_TAG, _) => {
-                _ = hashes.insert(extend(path, &Value::Tag(JSON_TAG, Box::new(Value::Null))))
-            }
-            scalar => _ = hashes.insert(extend(path, scalar)),
-        }
+            Value::Tag(JSON_TAG, _) => extend(path, &Value::Tag(JSON_TAG, Box::new(Value::Null))),
+            scalar => extend(path, scalar),
+        };
+        *counts.entry(part).or_default() += 1;
     }
-    hashes
+    counts
 }
 
 /// Returns the hash of `path` followed by `value`.

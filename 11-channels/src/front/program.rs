@@ -81,7 +81,10 @@ pub enum RecvError {
     #[error("the node has shut down")]
     Closed,
     /// A message could not be decoded as the receiver's type, and is discarded. The receiver remains usable.
-    #[error("received a message that does not fit the type {0}; next: use the same type at both ends")]
+    #[error(
+        "received a message that does not fit the type {0}; next: use the same type at both ends. If you do, wrap it in \
+         `Json`, with which `send` explains why a value cannot be decoded"
+    )]
     Malformed(&'static str),
     /// This many broadcasts were dropped because the listener's buffer was full.
     #[error("the listener's buffer was full; broadcasts missed: {0}")]

@@ -129,6 +129,7 @@ async fn plain_message_never_arrives_as_another_value() {
         ),
         ("an unknown field beside a tag", pass::<Job>(&node, "h", extended_job).await.err()),
         ("a longer tuple", pass::<Vec<(u8, u8)>>(&node, "i", [(1, 2, 3)]).await.err()),
+        ("a repeated item in a set", pass::<BTreeSet<u8>>(&node, "m", [5, 5, 7]).await.err()),
         ("a tuple as a struct", pass::<Size>(&node, "j", (1, 2)).await.err()),
         ("JSON as a string", pass::<String>(&node, "k", Json(21)).await.err()),
         ("a string as JSON", pass::<Json<u32>>(&node, "l", "21").await.err()),

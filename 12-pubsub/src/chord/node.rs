@@ -281,7 +281,16 @@ impl Node {
         if !self.is_stabilizing() {
             self.stabilize(ctx);
         }
+        self.drop_skipped_fingers();
         self.look_farther(ctx);
+    }
+
+    /// Forgets the fingers that lie before the first successor, as after a partition. No refresh replaces them, and they
+    /// would keep leading lookups into the other ring, so that the search for that ring could end in this one.
+    fn drop_skipped_fingers(&mut self) {
+        let me = self.me.id;
+        let Some(successor) = self.successors.first() else { return };
+        self.fingers.retain(|_, finger| !finger.id.is_between(me, successor.id));
     }
 
     /// Runs after every event. A member without successors becomes a ring of one, and new neighbors are sent

@@ -5,3 +5,5 @@ mod accounting;
 mod agreement;
 mod commands;
 mod directories;
+mod ensemble;
+mod large_rings;

@@ -276,7 +276,7 @@ fn remaining_member_and_one_backup_restore_their_group() {
         fs::remove_dir_all(store.data().join(member)).unwrap();
         store.restart(member);
     }
-    store.wait_for("g1m1 waits and starts no cluster, because g1m3 has not said");
+    store.wait_for("g1m1 waits and starts no cluster, because g1m3 has not replied");
 
     for member in lost {
         store.kill(member);

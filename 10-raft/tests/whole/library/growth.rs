@@ -18,8 +18,10 @@ async fn start(site: &Site, name: &str, listed: usize, initial_members: u32) -> 
 fn grow_after_a_mistake(listed_by_m1: usize) {
     let scenario = async {
         let site = Site { initial_members: 1, ..Site::new(3) };
+        let alone = start(&site, "m1", 1, site.initial_members).await;
+        deposit(&alone, 1000).await.unwrap();
+        alone.stop().await.unwrap();
         let m1 = start(&site, "m1", listed_by_m1, site.initial_members).await;
-        deposit(&m1, 1000).await.unwrap();
 
         let m2 = start_as_one_of_three(&site, "m2").await;
         let m3 = start_as_one_of_three(&site, "m3").await;
@@ -35,7 +37,7 @@ fn grow_after_a_mistake(listed_by_m1: usize) {
         assert_eq!(balance(&m2).await, Ok(1000));
     };
     check_stderr(scenario, |stderr| {
-        let reason = "m2 waits and starts no cluster, because m1 has not said";
+        let reason = "m2 waits and starts no cluster, because m1 has not replied";
         assert_eq!(stderr.matches(reason).count(), 1, "{stderr}");
     });
 }
@@ -56,16 +58,14 @@ fn new_members_wait_for_one_with_other_initial_members() {
 }
 
 #[test]
-fn cluster_starts_once_the_silent_member_is_absent() {
+fn cluster_starts_once_its_last_initial_member_runs() {
     run(async {
         let site = Site::new(3);
-        let (_, address_of_m3) = site.members.rsplit_once('=').unwrap();
-        let silent = std::net::TcpListener::bind(address_of_m3).unwrap();
         let m1 = start_as_one_of_three(&site, "m1").await;
         let _m2 = start_as_one_of_three(&site, "m2").await;
         assert!(timeout(15 * ELECTION_TIMEOUT, balance(&m1)).await.is_err());
 
-        drop(silent);
+        let _m3 = start_as_one_of_three(&site, "m3").await;
 
         assert_eq!(deposit(&m1, 1).await, Ok(1));
     });
@@ -98,20 +98,5 @@ fn grown_cluster_survives_a_lost_disk_during_an_outage() {
         let [m3, _m4] = [start_member("m3").await, start_member("m4").await];
         assert_eq!(balance(&m3).await, Ok(1001));
         wait_until(async || balance(&m2).await == Ok(1001)).await;
-    });
-}
-
-#[test]
-fn only_initial_member_warns_if_the_others_never_reply() {
-    let scenario = async {
-        for listed in [1, 3] {
-            let site = Site::new(3);
-            let m1 = start(&site, "m1", listed, 1).await;
-            deposit(&m1, 1).await.unwrap();
-            m1.stop().await.unwrap();
-        }
-    };
-    check_stderr(scenario, |stderr| {
-        assert_eq!(stderr.matches("m1 starts a new, empty cluster").count(), 1, "{stderr}");
     });
 }

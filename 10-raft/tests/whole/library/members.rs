@@ -77,11 +77,12 @@ fn members_are_added_and_removed_by_name() {
 #[test]
 fn absent_member_is_not_added() {
     run(async {
-        let site = Site { initial_members: 1, ..Site::new(2) };
+        let site = Site { initial_members: 1, ..Site::new(3) };
         let member = site.start("m1").await;
+        let _spare = site.start("m2").await;
 
-        assert_error(member.add_member("m3").await, "got `m3`");
-        assert_error(member.add_member("m2").await, "not executed: no reply from m2");
+        assert_error(member.add_member("m4").await, "got `m4`");
+        assert_error(member.add_member("m3").await, "not executed: no reply from m3");
 
         assert_eq!(deposit(&member, 1).await, Ok(1));
     });

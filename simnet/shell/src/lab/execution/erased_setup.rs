@@ -368,6 +368,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         } else {
             Membership::new(&program, [options.me])
         };
+        membership.accepts_standalone_directory = S::HAD_STANDALONE_REPLICAS;
         if let Some(count) = self.0.initial_members() {
             membership = membership.with_initial_members(count);
         }

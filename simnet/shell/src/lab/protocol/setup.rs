@@ -261,6 +261,10 @@ pub trait Setup:
         None
     }
 
+    /// Whether the data directory of a [replica](Self::is_replica) may record only that node, because an earlier release
+    /// of the lab had no replicas. It then records the other replicas at its next start.
+    const HAD_STANDALONE_REPLICAS: bool = false;
+
     /// Returns whether `node` replicates data with the other nodes of its role. The data directory of a
     /// replica records those nodes, whereas other roles can grow and shrink between starts. By default, the
     /// replicas are all nodes except the clients if there are [initial members](Self::initial_members), and

@@ -319,3 +319,21 @@ fn unassigned_ids_do_not_keep_a_foreign_member_running() {
 
     assert!(error.contains("belongs to a different cluster than m1 and m2"), "{error}");
 }
+
+#[test]
+fn standalone_directory_joins_a_cluster_only_if_the_lab_had_such_replicas() {
+    let names: Vec<Name> = (1..=3).map(|number| format!("m{number}").into()).collect();
+    let mut contents = Contents::default();
+    contents.apply(Write::Append { entry: vec![1] });
+    let directory = tempfile::tempdir().unwrap();
+    start(0, 1, &directory, 1).unwrap();
+
+    for accepts_standalone_directory in [false, true] {
+        let membership =
+            Membership { accepts_standalone_directory, ..Membership::of_role("test", NodeId(0), &names) };
+
+        let opened = Gate::new(Some(membership), NodeId(0), &names).open(directory.path(), None, &contents);
+
+        assert_eq!(opened.is_ok(), accepts_standalone_directory, "{opened:?}");
+    }
+}

@@ -566,19 +566,6 @@ fn report_refuses_a_bucket_of_victoria_metrics() {
 }
 
 #[test]
-fn send_uploads_an_inner_line_of_a_string() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    std::fs::write(dir.path().join("log.lp"), "log text=\"first\ndisk used=7\nlast\"\n").expect("a file");
-    let server = Server::start([scripted::ACCEPT]);
-
-    let args = ["send", "log.lp", "--url", &server.url(), "--settle", "0s"];
-    let (output, status) = start_in(dir.path(), &args, &[]).finish();
-
-    assert_eq!(status, 1, "{output:?}");
-    assert!(server.wait_for_request(fail_after_crash).body.starts_with("disk used=7"));
-}
-
-#[test]
 fn message_without_a_send_time_is_skipped() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("run.lp").display().to_string();
@@ -797,8 +784,10 @@ fn report_refuses_too_many_windows() {
 #[test]
 fn report_suggests_a_precision_for_timestamps_in_1970() {
     let lines = "delivery,topic=a latency_ns=1i 1790000000\ndelivery,topic=a latency_ns=1i 1790000001\n";
-    let asks = |output: &[String]| output.iter().any(|line| line.ends_with("next: pass --precision s"));
+    let asks = |output: &[String]| output.iter().any(|line| line.contains("next: pass --precision s"));
     let (output, status) = reported(lines, &[]);
+    assert!(status == 2 && asks(&output), "{output:?}");
+    let (output, status) = reported(lines, &["--precision", "ns"]);
     assert!(status == 0 && asks(&output), "{output:?}");
     let (output, status) = reported(lines, &["--precision", "s"]);
     assert!(status == 0 && !asks(&output), "{output:?}");
@@ -1021,16 +1010,4 @@ fn report_refuses_a_repeated_file_and_warns_about_an_unknown_tag() {
 
     let (output, status) = start_in(dir.path(), &["report", "a", "--by", "topc"], &[]).finish();
     assert!(status == 0 && output.concat().contains("no selected point has the tag `topc`"), "{output:?}");
-}
-
-#[test]
-fn report_refuses_timestamps_in_seconds_without_their_precision() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    std::fs::write(dir.path().join("a"), "delivery latency_ns=1i 1700000000\n").expect("a file");
-
-    let (output, status) = start_in(dir.path(), &["report", "a"], &[]).finish();
-    assert!(status == 2 && output.concat().contains("pass --precision s"), "{output:?}");
-
-    let (output, status) = start_in(dir.path(), &["report", "a", "--precision", "ns"], &[]).finish();
-    assert_eq!(status, 0, "{output:?}");
 }

@@ -121,7 +121,7 @@ def convert(topo: Topo, notes: list[str]) -> dict[str, Any]:
 
     links, queues = [], {}
     pairs: set[frozenset[str]] = set()
-    addressed, unlimited = [], []
+    addressed = []
     for first, second, options in topo.links(sort=True, withInfo=True):
         if frozenset((first, second)) in pairs:
             raise SetupError(f"{first} and {second} have parallel links")
@@ -134,15 +134,11 @@ def convert(topo: Topo, notes: list[str]) -> dict[str, Any]:
         links.append(link_entry(name, quality))
         if options.keys() & custom.ADDRESS_OPTIONS:
             addressed.append(name)
-        if quality["queue_packets"] and quality["bits_per_second"]:
+        if quality["queue_packets"]:
             queues[name] = quality["queue_packets"]
-        elif quality["queue_packets"]:
-            unlimited.append(name)
 
     if addressed:
         notes.append(f"ignoring the addresses and interface names of the links {', '.join(addressed)}")
-    if unlimited:
-        notes.append(f"ignoring max_queue_size of {', '.join(unlimited)}, because no packet waits without bw")
     table = {"kind": "custom", "routing": "hops", "links": links}
     return {
         "topology": {**table, "queues": queues} if queues else table,

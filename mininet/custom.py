@@ -44,7 +44,7 @@ PYTHON_2_NAMES = re.compile(
     r"'(xrange|unicode|basestring|long|reduce|raw_input|has_key|iter(items|keys|values)|maxint|range|dict_\w+)'"
 )
 
-# The values of the file that were changed.
+# The values of the file that were changed or ignored.
 notes: set[str] = set()
 
 
@@ -173,7 +173,10 @@ def link_quality(first: str, second: str, options: dict[str, Any]) -> dict[str, 
     if "max_queue_size" in given:
         size = number_at_least(1, given["max_queue_size"], f"max_queue_size of the link {name}", "packets")
         queue_packets = int(size)
-        if queue_packets != size:
+        if not bits_per_second:
+            notes.add(f"ignoring max_queue_size of {name}, because no packet waits without bw")
+            queue_packets = None
+        elif queue_packets != size:
             notes.add(f"rounding the max_queue_size {size:g} down to {queue_packets}, as Mininet does")
 
     try:

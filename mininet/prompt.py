@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Opens Mininet's prompt on a topology, in private namespaces, where Docker's firewall rules do not apply.
 
-The switches are Linux bridges. Links keep their options `bw`, `delay`, `jitter`, `loss` and `max_queue_size`.
+The switches are Linux bridges. Links keep their options `bw`, `delay`, `jitter` and `loss`, and with `bw`
+also `max_queue_size`.
 """
 
 from __future__ import annotations

@@ -53,7 +53,8 @@ class RoutedBridge(LinuxBridge):
         self.ports_of_links = {**getattr(self, "ports_of_links", {}), link["index"]: port}
         floods = "on" if link["in_tree"] else "off"
         flags = f"learning off flood off mcast_flood {floods} bcast_flood {floods}"
-        error = self.cmd(f"bridge link set dev {port} {flags}")
+        # `bridge link set` would first list all interfaces, which takes long in a large network.
+        error = self.cmd(f"ip link set dev {port} type bridge_slave {flags}")
         if error.strip():
             raise ValueError(f"a network with loops needs iproute2 5.18 or later: {error.strip()}")
 
@@ -165,7 +166,8 @@ class Experiment(Topo):
 
 def routing_table(router: str, routers: list[str], subnets: list[Subnet]) -> list[tuple[str, str]]:
     """Returns the subnets of the other routers, each with its router's address on the backbone subnet."""
-    backbone = next((subnet for subnet in subnets if set(subnet.members) == set(routers)), None)
+    # The backbone may have further members, because a run omits the routers that it does not use.
+    backbone = next((subnet for subnet in subnets if set(subnet.members) >= set(routers)), None)
     return [
         (str(subnet.range), backbone.members[subnet.router])
         for subnet in subnets

@@ -1,4 +1,4 @@
-//! The monitor, which checks the invariants of the service and the recipes after every event. The handout
+//! The monitor, which checks the invariants of the service and the recipes as a run proceeds. The handout
 //! lists them by number. Provided code.
 
 use crate::message::Message;
@@ -6,6 +6,7 @@ use crate::node::{Node, Output};
 use crate::path;
 use crate::request::{Event, EventType, Request, SessionId, Zxid};
 use crate::server::{Link, Server};
+use crate::tree::Tree;
 use crate::znode::Lifetime;
 use simnet::{Coverage, Monitor, MonitorEvent, NodeId, Nodes, Time, Violation};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,10 @@ use std::collections::{BTreeMap, BTreeSet};
 const BARRIER: &str = "(4) no client passes a barrier before all have arrived";
 /// Invariant 5.
 const EXCLUSION: &str = "(5) among clients with open sessions, a lock has one writer or only readers";
+/// The znode whose children are the queue of the lock.
+const LOCK: &str = "/lock";
+/// A tree with at most this many znodes is scanned after every event of the server.
+const SMALL_TREE: usize = 64;
 
 /// The coverage goals: situations that at least one seed of a randomized test must reach.
 pub mod situation {
@@ -58,8 +63,14 @@ pub struct Rules {
     seen: BTreeMap<NodeId, i32>,
     /// The connections whose handshake is in flight, and was sent while the session was still open.
     reconnecting: BTreeSet<Link>,
-    /// The watches of each connection, by path.
-    watches: BTreeMap<Link, BTreeMap<String, WatchCounts>>,
+    /// The watches on each path, by connection.
+    watches: BTreeMap<String, BTreeMap<Link, WatchCounts>>,
+    /// The znodes of the lock on which several connections have set a watch. Only those can cause a herd effect.
+    contended: BTreeSet<String>,
+    /// The number of the server's events since its tree was scanned.
+    events_since_scan: usize,
+    /// The number of open sessions after the server's last event.
+    open_sessions: usize,
     /// The connections that have a persistent watch, and so may receive any number of events.
     persistent: BTreeSet<Link>,
 }
@@ -81,7 +92,26 @@ fn broken<T>(rule: &str, expected: impl Into<String>, got: impl Into<String>) ->
     Err(Violation::new(rule, expected, got))
 }
 
+/// Returns whether an ephemeral znode has outlived its session. This is much faster than [`Rules::check_tree`].
+fn has_orphan(tree: &Tree) -> bool {
+    let mut lifetimes = tree.nodes().below("/").map(|node| node.life);
+    lifetimes.any(|life| matches!(life, Lifetime::Ephemeral(owner) if !tree.sessions().contains_key(&owner)))
+}
+
 impl Rules {
+    /// Counts an event of the server, and returns whether its `tree` must be scanned now.
+    ///
+    /// A large tree is scanned once per as many events as it has znodes, so that the cost per event stays constant. A
+    /// wrong child count is then reported later than it arose, but the end of a session is always checked at once.
+    fn is_scan_due(&mut self, tree: &Tree) -> bool {
+        let has_session_ended = tree.sessions().len() < self.open_sessions;
+        self.open_sessions = tree.sessions().len();
+        self.events_since_scan += 1;
+
+        let znodes = tree.nodes().len();
+        znodes <= SMALL_TREE || self.events_since_scan >= znodes || (has_session_ended && has_orphan(tree))
+    }
+
     /// Checks the server's tree for invariants 1 (ephemeral znodes end with their session) and 2 (child counts
     /// are correct).
     fn check_tree(server: &Server) -> Result<(), Violation> {
@@ -109,21 +139,24 @@ impl Rules {
     }
 
     /// Checks invariant 8: releasing a lock wakes at most one writer.
-    fn check_herd_effect(&self, server: &Server) -> Result<(), Violation> {
-        let queue: Vec<&str> = server.tree().nodes().children("/lock").collect();
+    fn check_herd_effect(&mut self, server: &Server) -> Result<(), Violation> {
+        let znodes = server.tree().nodes();
+        // The name of a deleted znode of the queue never returns.
+        self.contended.retain(|path| path == LOCK || znodes.get(path).is_some());
+        if self.contended.is_empty() && self.persistent.is_empty() {
+            return Ok(());
+        }
         // Several readers may legitimately watch the same writer, so check only queues without readers.
-        if queue.iter().any(|name| name.contains("-read-")) {
+        if znodes.children(LOCK).any(|name| name.contains("-read-")) {
             return Ok(());
         }
 
-        let mut paths: Vec<String> = queue.into_iter().map(|name| path::join("/lock", name)).collect();
-        paths.push("/lock".to_string());
+        let mut paths = self.contended.clone();
+        if !self.persistent.is_empty() {
+            paths.extend(znodes.children(LOCK).map(|name| path::join(LOCK, name)));
+            paths.insert(LOCK.to_string());
+        }
         for path in paths {
-            // Asking the server scans all of its watches, so first see whether two connections have set one.
-            let requesters = self.watches.values().filter(|paths| paths.contains_key(&path)).count();
-            if requesters + self.persistent.len() <= 1 {
-                continue;
-            }
             let watchers = server.watchers(&path);
             if watchers > 1 {
                 return broken(
@@ -172,7 +205,13 @@ impl Rules {
     /// Returns the counts to which a new watch on `path` must be added, and records whether one has fired before.
     fn counts_for_new_watch(&mut self, link: Link, path: &str, coverage: &mut Coverage) -> &mut WatchCounts {
         let path = if path.is_empty() { "/" } else { path };
-        let counts = self.watches.entry(link).or_default().entry(path.to_string()).or_default();
+        let watchers = self.watches.entry(path.to_string()).or_default();
+        let is_in_queue = path.rsplit_once('/').is_some_and(|(parent, _)| parent == LOCK);
+        if (path == LOCK || is_in_queue) && watchers.keys().any(|other| *other != link) {
+            self.contended.insert(path.to_string());
+        }
+
+        let counts = watchers.entry(link).or_default();
         if counts.has_fired {
             coverage.reach(situation::WATCHED_AGAIN);
         }
@@ -182,7 +221,7 @@ impl Rules {
     /// Checks invariant 9 (a one-shot watch fires at most once): every event must consume an outstanding
     /// watch.
     fn check_event(&mut self, link: Link, event: &Event) -> Result<(), Violation> {
-        let watched = self.watches.entry(link).or_default().entry(event.path.clone()).or_default();
+        let watched = self.watches.entry(event.path.clone()).or_default().entry(link).or_default();
         let fires_data_watch = watched.node > 0 && event.became != EventType::ChildrenChanged;
         let fires_child_watch =
             watched.children > 0 && matches!(event.became, EventType::ChildrenChanged | EventType::Deleted);
@@ -404,7 +443,10 @@ impl Monitor<Node> for Rules {
             MonitorEvent::Handled { node } => {
                 if let Some(Node::Server(server)) = nodes.process(*node) {
                     Self::check_sessions(server)?;
-                    Self::check_tree(server)?;
+                    if self.is_scan_due(server.tree()) {
+                        self.events_since_scan = 0;
+                        Self::check_tree(server)?;
+                    }
                     self.check_herd_effect(server)?;
                 }
             }

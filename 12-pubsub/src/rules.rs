@@ -429,8 +429,14 @@ impl Rules {
                 if let Role::Broker(broker) = process.role() {
                     // A broker forgets the publishers of a topic that has no subscriber left.
                     let known = &broker.reader().publishers;
-                    self.arrived
-                        .retain(|(reader, publisher), _| reader != node || known.contains_key(publisher));
+                    let own = self.arrived.range((*node, NodeId(0))..=(*node, NodeId(u32::MAX)));
+                    let forgotten: Vec<(NodeId, NodeId)> = own
+                        .map(|(key, _)| *key)
+                        .filter(|(_, publisher)| !known.contains_key(publisher))
+                        .collect();
+                    for key in forgotten {
+                        self.arrived.remove(&key);
+                    }
                 }
                 check_counters(process, nodes.name(*node))
             }

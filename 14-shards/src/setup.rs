@@ -466,8 +466,8 @@ impl Setup for Roles {
         let NodeIds { applications, administrators, .. } = self.node_ids();
         let has_finished = |node: &NodeId| progress.count_since_start(*node, Self::is_answer) > 0;
         let mut running = applications.iter().filter(|node| progress.is_up(**node));
-        applications.iter().any(has_finished)
-            && running.all(has_finished)
+        running.all(has_finished)
+            && applications.iter().any(has_finished)
             && administrators.iter().all(has_finished)
     }
 

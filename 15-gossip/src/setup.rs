@@ -176,25 +176,36 @@ impl Setup for Roles {
     }
 
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {
-        // The checkers need the final reads. A run that ends before them is reported as unfinished.
-        if !self.is_done(&Progress::new(outputs, &|_| None)) {
-            return Judgement::Held;
-        }
-        let (judgement, _) = self.case().check(outputs);
+        let (judgement, _) = self.judge_with_outcome(None, outputs, &|_| None);
         judgement
     }
 
     fn outcome<'a>(
         &self,
         outputs: &Outputs<Self>,
-        _: &dyn Fn(NodeId) -> Option<&'a Self::Node>,
+        process: &dyn Fn(NodeId) -> Option<&'a Self::Node>,
     ) -> Map<String, Value> {
-        let (_, stats) = self.case().check(outputs);
+        let (_, outcome) = self.judge_with_outcome(None, outputs, process);
+        outcome
+    }
+
+    fn judge_with_outcome<'a>(
+        &self,
+        _: Option<Duration>,
+        outputs: &Outputs<Self>,
+        _: &dyn Fn(NodeId) -> Option<&'a Self::Node>,
+    ) -> (Judgement, Map<String, Value>) {
+        let (mut judgement, stats) = self.case().check(outputs);
+        // The checkers need the final reads. A run that ends before them is reported as unfinished.
+        if !self.is_done(&Progress::new(outputs, &|_| None)) {
+            judgement = Judgement::Held;
+        }
+
         let mut outcome = vec![("operations", json!(stats.operations)), ("ok", json!(stats.ok))];
         if let Some(latency) = stats.stable_latency {
             outcome.push(("max stable latency (ms)", json!(latency.max.as_millis())));
         }
-        facts(outcome)
+        (judgement, facts(outcome))
     }
 
     fn clients(&self) -> Vec<NodeId> {

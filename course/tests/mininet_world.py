@@ -204,6 +204,53 @@ class Traffic(Case):
         self.assertIn("iperf for the flow from h1 to h2 has exited with status 0: broken", exited.stderr)
 
 
+class UnusedLinks(Case):
+    def test_an_imported_link_has_the_same_delay_in_both_worlds(self) -> None:
+        switches = 's1, s2, s3 = map(self.addSwitch, ["s1", "s2", "s3"])'
+        triangle = '[self.addLink(*ends, delay="2ms") for ends in ((s1, s2), (s2, s3), (s1, s3))]'
+        near = '[self.addLink(self.addHost(name), s1) for name in ("p1", "p2", "a1", "a2", "a3", "c1", "c2")]'
+        far = 'self.addLink(self.addHost("l1"), s2); self.addLink(self.addHost("spare"), s3)'
+        file = self.topology(f"{switches}; {triangle}; {near}; {far}")
+        self.execute(PROGRAMS / "course", "topo", "07", "--import", file, "--out", self.directory)
+        self.assertEqual((self.directory / "network.svg").read_text().count(">2ms</text>"), 3)
+
+        study = [PROGRAMS / "course", "run", "07", "--json", "--experiment", self.directory / "experiment.toml"]
+        sweeps = ["--sweep", "world=sim,mininet", "--sweep", "topology.links.s1-s2.delay=50ms,200ms"]
+        report = json.loads(self.execute(*study, *sweeps).stdout)
+
+        self.assertNotRegex(json.dumps(report["notes"]), "skipping|ignoring")
+        for point in report["points"]:
+            delay_us = 1000 * int(point["parameters"]["topology.links.s1-s2.delay"][:-2])
+            self.assertGreaterEqual(point["measures"]["last Learned"]["median"], delay_us)
+            self.assertEqual(point["measures"]["s1>s3 bytes"]["median"], 0)
+
+    def test_a_detour_and_the_host_of_a_command_are_built(self) -> None:
+        sites = range(1, 21)
+        links = [f'{{ link = "h{site}-s{site}" }}' for site in sites]
+        links += [f'{{ link = "s{a}-s{b}", delay = "{b}ms" }}' for a in sites for b in sites if a < b]
+        cuts = '{ link = "s1-s2", at = "0s" }, { link = "s18-s19", at = "0s" }'
+        experiment = (
+            'placement.hosts = { h1 = ["p*", "c*"], h2 = ["a*", "l1"] }\n'
+            f'topology = {{ kind = "custom", routing = "hops", links = [{", ".join(links)}], cuts = [{cuts}] }}'
+        )
+
+        result = self.run_lab("paxos", "mininet", experiment, "--exec", "h9 ping -c 1 h1")
+
+        self.assertIn("(hosts: 3, switches: 4, links: 8)", result.stderr)
+        self.assertIn("bytes from 10.0.0.1", result.stderr)
+        counters = json.loads(result.stdout)["link_counters"]
+        self.assertEqual((len(counters), counters["s18>s19"]["bytes"]), (2 * len(links), 0))
+        self.assertGreater(counters["s1>s3"]["bytes"], 0)
+
+    def test_a_router_without_nodes_is_omitted(self) -> None:
+        experiment = (
+            "topology.networks = { routers = 3, lans = 2 }\n"
+            'placement.hosts = { r1l1s1h1 = ["p*", "c*"], r3l2s1h2 = ["a*", "l1"] }'
+        )
+        result = self.run_lab("paxos", "mininet", experiment)
+        self.assertIn("(hosts: 2, switches: 3, links: 6)", result.stderr)
+
+
 class Notes(Case):
     def test_a_rounded_delay_is_in_the_report(self) -> None:
         probe = ["unshare", "-n", "tc", "qdisc", "add", "dev", "lo", "root", "netem", "delay", "0ms"]
@@ -319,6 +366,11 @@ class Prompt(Case):
         """Returns what the prompt prints for `commands`."""
         result = self.execute("mininet/prompt.py", *arguments, stdin="\n".join([*commands, ""]))
         return result.stdout + result.stderr
+
+    def test_a_queue_without_a_rate_gets_a_warning(self) -> None:
+        file = self.topology(f"{TWO_HOSTS}; self.addLink(h2, s1, max_queue_size=2)")
+        result = self.execute("mininet/prompt.py", file)
+        self.assertIn("warning: ignoring max_queue_size of h2-s1", result.stderr)
 
     def test_a_stated_zero_is_kept(self) -> None:
         links = "self.addLink(h1, s1, loss=0); self.addLink(h2, s1, loss=0)"

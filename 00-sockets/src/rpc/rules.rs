@@ -39,6 +39,8 @@ pub mod situation {
 
 /// The maximum number of search steps that the linearizability checker may take.
 const HISTORY_BUDGET: u64 = 200_000;
+/// A key-value store with at most this many keys is checked after every event of the server.
+const SMALL_REGISTRY: usize = 64;
 
 /// The character that terminates every appended text, so that a value can be split into its appends.
 pub(super) const END: char = ';';
@@ -75,6 +77,8 @@ pub struct Invariants {
     carried_out: u64,
     scanned: BTreeMap<String, usize>,
     present: BTreeSet<Append>,
+    /// The number of the server's events since its key-value store was checked.
+    unchecked_events: usize,
 }
 
 impl Invariants {
@@ -85,8 +89,17 @@ impl Invariants {
 
     /// Checks that the server's key-value store contains every answered append, and none twice. Unless
     /// `rescan` is set, only the text added since the last check is scanned.
+    ///
+    /// A large store is checked once per as many events as it has keys, so that the cost per event stays constant.
     fn check_registry(&mut self, server: &Server, rescan: bool) -> Result<(), Violation> {
         let registry = &server.registry;
+        let keys = registry.iter().len();
+        self.unchecked_events += 1;
+        if !rescan && keys > SMALL_REGISTRY && self.unchecked_events < keys {
+            return Ok(());
+        }
+        self.unchecked_events = 0;
+
         if rescan || server.carried_out != self.carried_out {
             self.carried_out = server.carried_out;
             self.scan(registry, rescan)?;

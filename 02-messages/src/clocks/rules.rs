@@ -1,12 +1,12 @@
 //! The invariants of logical clocks. Provided code.
 //!
-//! The monitor computes happened-before from its definition, by storing the set of all predecessors of each
-//! event.
+//! The monitor computes happened-before from its definition, by counting for each event how many events of each
+//! process precede it.
 
 use super::gossip::{Event, Gossip, Stamps};
 use simnet::{Coverage, Monitor, MonitorEvent, NodeId, Nodes, Time, Violation};
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The guarantee of a Lamport clock `C`. The converse does not hold.
 pub const CLOCK_CONDITION: &str = "(C1) the clock condition: if a happened before b, then C(a) < C(b)";
@@ -14,6 +14,9 @@ pub const CLOCK_CONDITION: &str = "(C1) the clock condition: if a happened befor
 pub const TOTAL_ORDER: &str = "(C2) ⇒ is a total order, and if a happened before b, then a ⇒ b";
 /// The guarantee of a vector clock `V`, which holds in both directions.
 pub const VECTORS: &str = "(C3) a happened before b if and only if V(a) < V(b)";
+
+/// A new event is compared with at least this many of the latest ones, which in the tests' storms are all.
+const RECENT_EVENTS: usize = 256;
 
 /// Coverage goals that the monitor records. A test can require that its seeds reach them.
 pub mod situation {
@@ -39,8 +42,8 @@ struct EventRecord {
     at: Stamps,
     /// The message's sequence number, if this is a send event.
     sent: Option<u32>,
-    /// The indices of all events that happened before this one.
-    before: BTreeSet<usize>,
+    /// For each process, the index of its last event that happened before this one.
+    before: BTreeMap<NodeId, usize>,
 }
 
 impl EventRecord {
@@ -50,28 +53,52 @@ impl EventRecord {
     }
 }
 
-/// A monitor that checks, for every pair of events, that their Lamport and vector timestamps agree with the
+/// A monitor that checks that the Lamport and vector timestamps of events agree with the
 /// happened-before relation (invariants C1 to C3).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ClockConditions {
     events: Vec<EventRecord>,
+    /// The indices of each process's events.
+    by_process: BTreeMap<NodeId, Vec<usize>>,
 }
 
 impl ClockConditions {
     /// Returns the index of the most recent event of `process`.
     fn last(&self, process: NodeId) -> Option<usize> {
-        self.events.iter().rposition(|event| event.process == process)
+        self.by_process.get(&process)?.last().copied()
     }
 
-    /// Checks the timestamps of the new event `b` against those of every earlier event.
+    /// Returns the indices of the events with which the new event `b` is compared.
+    ///
+    /// The timestamps of one process increase, so four of its events stand for all: the last one before `b`, the first
+    /// and the last concurrent one, and the one that may have the Lamport time of `b`. That relies on transitive
+    /// comparisons, which are code under test, so the [`RECENT_EVENTS`] are added.
+    fn to_compare_with(&self, b: &EventRecord) -> BTreeSet<usize> {
+        let mut chosen: BTreeSet<usize> = (0..self.events.len()).rev().take(RECENT_EVENTS).collect();
+        for (process, indices) in &self.by_process {
+            let last_before = b.before.get(process);
+            let first_concurrent = indices.partition_point(|index| Some(index) <= last_before);
+            let tie =
+                indices.partition_point(|index| self.events[*index].at.lamport.time < b.at.lamport.time);
+            chosen.extend(
+                [last_before, indices.get(first_concurrent), indices.last(), indices.get(tie)]
+                    .into_iter()
+                    .flatten(),
+            );
+        }
+        chosen
+    }
+
+    /// Checks the timestamps of the new event `b` against those of the earlier events.
     fn compare(
         &self,
         b: &EventRecord,
         nodes: &dyn Nodes<Gossip>,
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
-        for (index, a) in self.events.iter().enumerate() {
-            let is_before = b.before.contains(&index);
+        for index in self.to_compare_with(b) {
+            let a = &self.events[index];
+            let is_before = b.before.get(&a.process).is_some_and(|last| index <= *last);
             if !is_before {
                 coverage.reach(situation::CONCURRENT);
             }
@@ -101,8 +128,7 @@ impl ClockConditions {
             coverage.reach(situation::BEHIND);
         }
 
-        let mut predecessors = sent.before.iter().map(|index| &self.events[*index]);
-        if predecessors.any(|event| event.process != process && event.process != sent.process) {
+        if sent.before.keys().any(|third| *third != process && *third != sent.process) {
             coverage.reach(situation::HEARSAY);
         }
     }
@@ -161,13 +187,17 @@ impl Monitor<Gossip> for ClockConditions {
 
         // The direct predecessors are the process's previous event and, for a receive event, the matching
         // send.
-        let mut before = BTreeSet::new();
+        let mut before = BTreeMap::new();
         for earlier in [self.last(node), cause].into_iter().flatten() {
-            before.insert(earlier);
-            before.extend(&self.events[earlier].before);
+            let record = &self.events[earlier];
+            for (process, index) in record.before.iter().chain([(&record.process, &earlier)]) {
+                let last = before.entry(*process).or_insert(*index);
+                *last = (*last).max(*index);
+            }
         }
         let event = EventRecord { process: node, at: at.clone(), sent, before };
         self.compare(&event, nodes, coverage)?;
+        self.by_process.entry(node).or_default().push(self.events.len());
         self.events.push(event);
         Ok(())
     }

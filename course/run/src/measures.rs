@@ -295,16 +295,20 @@ pub struct Results {
     pub by_run: BTreeMap<String, Vec<Option<u64>>>,
     /// The notes of each run.
     pub notes: Vec<Vec<String>>,
+    /// The number of runs that have injected none of their experiment's faults. Such a run meets no bound.
+    pub runs_without_faults: usize,
 }
 
 impl Results {
-    fn of_one_run(measures: &[Measured], notes: &[String]) -> Self {
+    /// Returns the results of a single run with these `measures` and `notes`.
+    pub fn of_one_run(measures: &[Measured], notes: &[String]) -> Self {
         let by_run = measures.iter().map(|measured| (measured.name.clone(), vec![Some(measured.number)]));
         Results {
             prefix: String::new(),
             medians: measures.to_vec(),
             by_run: by_run.collect(),
             notes: vec![notes.to_vec()],
+            runs_without_faults: 0,
         }
     }
 
@@ -341,10 +345,7 @@ impl Results {
 
     /// Checks the bound on the metric `name`. Returns whether it is met, and a line for the report.
     fn check(&self, name: &str, median: &Measured, bound: &Bound) -> Result<(bool, String)> {
-        if is_within(median, bound).is_none() {
-            let example = median.unit.show(median.number);
-            bail!("hold.\"{name}\" must use the metric's unit, such as {example}, got {bound}");
-        }
+        check_unit(name, median, bound)?;
         let is_outside =
             |value: &Measured| value.number == UNREACHED || is_within(value, bound) != Some(true);
         let runs = self.covered(median, bound);
@@ -367,6 +368,27 @@ impl Results {
         }
         Ok((held, line + "\n"))
     }
+
+    /// Returns the line for a bound that fails because of the [runs without faults](Self::runs_without_faults).
+    fn without_faults(&self, name: &str, bound: &Bound) -> String {
+        let runs = match self.notes.len() {
+            1 => "the run".to_owned(),
+            all => format!("{} of {all} runs", self.runs_without_faults),
+        };
+        format!(
+            "{}bound not met: {runs} injected none of the faults, expected {name} {bound} under them\n",
+            self.prefix
+        )
+    }
+}
+
+/// Checks that the `bound` on the metric `name` has the unit of `measured`, or is a ratio.
+pub fn check_unit(name: &str, measured: &Measured, bound: &Bound) -> Result<()> {
+    if bound.unit != Unit::Ratio && is_within(measured, bound).is_none() {
+        let example = measured.unit.show(measured.number);
+        bail!("hold.\"{name}\" must use the metric's unit, such as {example}, got {bound}");
+    }
+    Ok(())
 }
 
 /// Returns whether `bound` forbids something altogether, so that a median of 0 does not suffice.
@@ -403,12 +425,12 @@ impl Verdicts {
     }
 }
 
-/// Checks the `measures` and `notes` of a single run against the bounds of an experiment's `[hold]` table.
+/// Checks the `results` of a single run against the bounds of an experiment's `[hold]` table.
 ///
 /// # Errors
 /// Fails if a bound names an unknown metric or has the wrong unit.
-pub fn hold(bounds: &Hold, measures: &[Measured], notes: &[String]) -> Result<Verdicts> {
-    let mut verdicts = hold_each(bounds, &Results::of_one_run(measures, notes))?;
+pub fn hold(bounds: &Hold, results: &Results) -> Result<Verdicts> {
+    let mut verdicts = hold_each(bounds, results)?;
     for (name, bound) in bounds.iter().filter(|(_, bound)| bound.unit == Unit::Ratio) {
         verdicts.others +=
             &format!("bound not checked: the ratio {bound} of {name} needs a sweep or --compare\n");
@@ -428,8 +450,13 @@ fn hold_each(bounds: &Hold, results: &Results) -> Result<Verdicts> {
             continue;
         }
         let median = find(&results.medians, "[hold]", name)?;
-        if bound.unit != Unit::Ratio {
-            let (held, line) = results.check(name, &median, bound)?;
+        if bound.unit == Unit::Ratio {
+            continue;
+        }
+        let (held, line) = results.check(name, &median, bound)?;
+        if results.runs_without_faults > 0 {
+            verdicts.unmet += &results.without_faults(name, bound);
+        } else {
             verdicts.add(held, &line);
         }
     }
@@ -457,12 +484,17 @@ pub fn hold_all(
     ratio: impl Fn(&str) -> Option<u64>,
 ) -> Result<Verdicts> {
     let mut verdicts = Verdicts::default();
-    for results in sets {
-        let of_set = hold_each(bounds, &results)?;
+    let sets: Vec<Results> = sets.collect();
+    for results in &sets {
+        let of_set = hold_each(bounds, results)?;
         verdicts.unmet += &of_set.unmet;
         verdicts.others += &of_set.others;
     }
     for (name, bound) in bounds.iter().filter(|(_, bound)| bound.unit == Unit::Ratio) {
+        if let Some(results) = sets.iter().find(|results| results.runs_without_faults > 0) {
+            verdicts.unmet += &results.without_faults(name, bound);
+            continue;
+        }
         let ratio = ratio(name);
         let held = ratio.is_some_and(|ratio| bound.holds(ratio));
         let verdict = if held { "met" } else { "not met" };
@@ -501,11 +533,11 @@ pub fn find(measures: &[Measured], table: &str, name: &str) -> Result<Measured> 
     if let [bytes, drops, ..] = counters[..] {
         listed.extend([bytes, drops, "and likewise for each link and direction"]);
     }
-    bail!(
-        "{table} must name metrics of the run ({}), got `{name}`{}",
-        listed.join(", "),
-        hint(name, names.iter().copied())
-    );
+    let mut remedy = hint(name, names.iter().copied());
+    if remedy.is_empty() {
+        remedy = format!("; its metrics are {}", listed.join(", "));
+    }
+    bail!("{table} must name metrics of the run, got `{name}`{remedy}");
 }
 
 #[cfg(test)]
@@ -516,6 +548,10 @@ mod tests {
     const LINE: &str = r#"{"world":"sim","seed":3,"nodes":["c1"],"violations":[],"messages":{},"faults":{},"trace_hash":"","virtual_us":60,"real_us":6,
 "outcome":{"steps":2,"wind":{"count":4,"p50_ns":7100.5},"latency_p99_us":9,"measures":{"hops":2.25},"mean":"3.2","decided":true,"value":"7"},
 "times":{"last_us":{"Done":55},"latencies":{"Asked to Done":{"count":2,"p50_us":40,"p90_us":50,"p99_us":50,"longest_us":50}},"silences_us":[[5,45]],"throughput":{"requests":2,"period_us":60}}}"#;
+
+    fn hold(bounds: &Hold, measures: &[Measured], notes: &[String]) -> Result<Verdicts> {
+        super::hold(bounds, &Results::of_one_run(measures, notes))
+    }
 
     #[test]
     fn metrics_are_extracted_from_times_and_outcome() {
@@ -606,7 +642,7 @@ mod tests {
         let never = [Measured::new("last Done", Unit::Time, UNREACHED)];
         assert!(!hold(&claims("last Done", "1ms.."), &never, &[]).unwrap().held());
         let error = hold(&claims("last Don", "..50us"), &all, &[]).unwrap_err().to_string();
-        assert!(error.contains("did you mean `last Done`?"), "{error}");
+        assert_eq!(error, "[hold] must name metrics of the run, got `last Don`; did you mean `last Done`?");
         assert!(
             hold(&claims("last Done", "..50"), &all, &[]).unwrap_err().to_string().contains("such as 55us")
         );

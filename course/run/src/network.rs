@@ -12,7 +12,7 @@ use std::path::Path;
 /// The vertical distance between hosts in the SVG, in pixels.
 const ROW_HEIGHT: usize = 18;
 /// The horizontal distance between levels of the tree in the SVG, in pixels.
-const COLUMN_WIDTH: usize = 90;
+const COLUMN_WIDTH: usize = 110;
 /// A topology that needs more lines than this is only summarized in a terminal.
 const MAX_LINES: usize = 40;
 
@@ -261,7 +261,7 @@ impl Layout {
     }
 }
 
-/// Renders the topology as SVG, with the root on the left and one row per host on the right.
+/// Renders a topology without loops as SVG, with the root on the left and one row per host on the right.
 pub fn svg(graph: &Graph, places: &[Place]) -> String {
     let nodes = nodes_at(places);
     let tree = tree(graph);
@@ -271,21 +271,10 @@ pub fn svg(graph: &Graph, places: &[Place]) -> String {
     let mut lines = String::new();
     let mut ends = String::new();
     let labels: BTreeSet<String> = graph.links.iter().map(link_label).collect();
-    if let [label] = Vec::from_iter(labels).as_slice()
+    if let [label] = Vec::from_iter(&labels).as_slice()
         && !label.is_empty()
     {
         ends.push_str(&format!("<text x=\"10\" y=\"14\">Each link: {label}</text>\n"));
-    }
-
-    let index_of: BTreeMap<&str, usize> = tree.iter().map(|vertex| vertex.name).zip(0..).collect();
-    for link in other_links(graph, &tree) {
-        let (x0, y0) = positions[index_of[&*link.ends[0]]];
-        let (x1, y1) = positions[index_of[&*link.ends[1]]];
-        // Bend the link, so that it does not cover the switches between its ends.
-        let bend = x0.max(x1) + 20 + (y0.abs_diff(y1) / 3).min(COLUMN_WIDTH);
-        let middle = y0.midpoint(y1);
-        let title = format!("{} {}", link.name(), link_label(link));
-        lines.push_str(&format!("<path stroke-dasharray=\"4 3\" d=\"M{x0} {y0}Q{bend} {middle} {x1} {y1}\"><title>{title}</title></path>\n"));
     }
 
     for (index, vertex) in tree.iter().enumerate() {
@@ -298,6 +287,14 @@ pub fn svg(graph: &Graph, places: &[Place]) -> String {
                 link.name(),
                 link_label(link)
             ));
+            if labels.len() > 1 && link.delay_us > 0 {
+                let delay = simnet::delay::format_us(link.delay_us);
+                ends.push_str(&format!(
+                    "<text class=\"delay\" x=\"{}\" y=\"{}\">{delay}</text>\n",
+                    x1 - 23,
+                    y1 - 3
+                ));
+            }
         }
         if hosts.contains(end) {
             let address = graph.address(end).expect("each host has an address");
@@ -320,6 +317,6 @@ pub fn svg(graph: &Graph, places: &[Place]) -> String {
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\">\n\
          <style>svg{{background:#fff;font:12px sans-serif}}path{{fill:none;stroke:#889}}.router{{fill:#b53}}.switch{{fill:#357}}\
-         .on{{fill:#fff;text-anchor:middle}}.address{{fill:#667}}.node{{fill:#b53;font-weight:bold}}</style>\n{lines}{ends}</svg>\n"
+         .on{{fill:#fff;text-anchor:middle}}.delay{{font-size:11px;text-anchor:end}}.address{{fill:#667}}.node{{fill:#b53;font-weight:bold}}</style>\n{lines}{ends}</svg>\n"
     )
 }

@@ -2,14 +2,15 @@
 
 use crate::spacetime;
 use crate::workspace::Workspace;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use simnet::LabeledTrace;
 use simnet::diagram::{self, Options, Outline};
 use simnet::lab::experiment;
-use simnet::lab::result::terminal;
+use simnet::lab::result::{skim, terminal};
 use simnet::page::{self, Explained};
 use simnet::text;
-use std::io::{Write, stdout};
+use simnet::trace::Trace;
+use std::io::{BufRead, Write, stdout};
 use std::path::Path;
 
 /// The approximate maximum height of a diagram without `--lines`.
@@ -17,8 +18,34 @@ const DEFAULT_LINES: usize = 200;
 
 /// Reads the trace file at `path`.
 pub fn read(path: &Path) -> Result<LabeledTrace> {
-    let mut file = text::open(path).context("expected a trace file written by `cargo course run`")?;
-    LabeledTrace::read(&mut file).with_context(|| path.display().to_string())
+    LabeledTrace::read(&mut open(path)?).map_err(|error| anyhow!("{}: {error}", path.display()))
+}
+
+fn open(path: &Path) -> Result<Box<dyn BufRead>> {
+    text::open_records(path).context("expected a trace file written by `cargo course run`")
+}
+
+/// What `run` shows of its trace.
+pub struct Drawing {
+    /// The diagram, unless it is too large.
+    pub diagram: Option<String>,
+    /// The trace, or without a diagram at least its faults.
+    pub trace: Trace,
+}
+
+/// Draws the trace at `path`. With `may_omit`, a diagram that is higher than the default limit is omitted.
+pub fn of_run(path: &Path, size: &Size, may_omit: bool) -> Result<Drawing> {
+    // Parsing a long trace takes much longer than its simulation.
+    if may_omit
+        && let Some(faults) = skim::faults_of_long_trace(&mut open(path)?, DEFAULT_LINES)
+            .map_err(|error| anyhow!("{}: {error}", path.display()))?
+    {
+        return Ok(Drawing { diagram: None, trace: faults });
+    }
+
+    let labeled = read(path)?;
+    let diagram = if may_omit && is_too_large(&labeled) { None } else { Some(draw(&labeled, size)) };
+    Ok(Drawing { diagram, trace: labeled.trace })
 }
 
 /// The flags that limit the size of a terminal diagram.

@@ -1,5 +1,6 @@
 //! `cargo course run`, which runs a lab's binary in one world and displays the run.
 
+use crate::evidence::{self, Intended};
 use crate::failures::Failures;
 use crate::link_defaults::LinkDefaults;
 use crate::picture::{self, Size};
@@ -12,6 +13,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use serde_json::{Map, Value};
 use simnet::WorldKind;
 use simnet::lab::NodeList;
+use simnet::lab::experiment::support::Plan;
 use simnet::lab::experiment::{self, Claims};
 use simnet::lab::links::LinkCounts;
 use simnet::lab::result::outcome::{self, Outcome};
@@ -33,7 +35,8 @@ pub struct Args {
     /// Where to run: `sim`, `local`, … [default: the first world in `lab.toml`, and `local` for a system]
     #[arg(long, value_name = "WORLD")]
     pub on: Option<WorldKind>,
-    /// The transport to use in the `local` world. The lab's binary lists the valid values
+    /// The transport: tcp, udp, zmq or datagram [default: the protocol's own]. In the simulation, it sets the maximum
+    /// message size, and whether the links of a topology retransmit
     #[arg(long, value_name = "TRANSPORT", help_heading = "Real worlds")]
     pub transport: Option<String>,
     /// The experiment file [default: the lab's experiments/default.toml, or its real.toml if that is too large for the world]
@@ -251,15 +254,38 @@ impl<'a> Request<'a> {
             }
         }
 
-        let copy = tempfile::Builder::new().prefix("experiment-with-topo-").suffix(".json").tempfile()?;
-        std::fs::write(&copy, serde_json::to_string(&keys)?)?;
-        Ok(Some(copy))
+        temporary_file(&keys).map(Some)
+    }
+
+    /// Fails if the experiment has bounds, and a single run would skip one of its faults.
+    fn check_faults(&self, program: &Path) -> Result<()> {
+        let subject = self.subject.as_ref();
+        let world = world(self.args, subject);
+        if self.claims.hold.is_empty() || *world == WorldKind::Sim {
+            return Ok(());
+        }
+
+        let keys = self.experiment()?;
+        let listed = list_nodes(subject, program, temporary_file(&keys)?.path())?;
+        // The run reports an invalid experiment.
+        let Ok(list) = serde_json::from_slice(&listed.stdout) else { return Ok(()) };
+        match Intended::new(subject, &keys, world, self.args.transport.as_deref(), &list) {
+            Some(intended) => intended.check_faults(),
+            None => Ok(()),
+        }
     }
 
     /// Returns whether the run uses a lab's default experiment on a network for which its faults were not written.
     fn moves_default_faults(&self) -> bool {
         self.args.changes_topology() && self.args.experiment.is_none() && self.file.is_some()
     }
+}
+
+/// Writes an experiment with these `keys` to a temporary file.
+fn temporary_file(keys: &Map<String, Value>) -> Result<NamedTempFile> {
+    let copy = tempfile::Builder::new().prefix("experiment-with-topo-").suffix(".json").tempfile()?;
+    std::fs::write(&copy, serde_json::to_string(keys)?)?;
+    Ok(copy)
 }
 
 /// Has `program` validate the experiment in `file`, and list its nodes.
@@ -318,6 +344,7 @@ pub fn once(
             subject.argument()
         );
     }
+    request.check_faults(&program)?;
     let transport = args.transport.as_deref();
     let trace = files::reserve(&workspace.root, &path(subject, world, transport, seed, "jsonl"))?;
     let trace_path = workspace.root.join(&*trace);
@@ -375,13 +402,14 @@ pub fn once(
         if let Some(file) = experiment {
             show::out(&network::drawn(file, &outcome)?);
         }
-        if written.is_some() && !args.no_diagram {
-            let labeled = recorded()?;
-            is_too_large = status == 0 && !args.size.is_requested() && picture::is_too_large(&labeled);
-            if !is_too_large {
-                show::out(&format!("\n{}", picture::draw(&labeled, &args.size)));
+        if let Some(path) = written.filter(|_| !args.no_diagram) {
+            let may_omit = status == 0 && !args.size.is_requested();
+            let drawing = picture::of_run(path, &args.size, may_omit)?;
+            match drawing.diagram {
+                Some(diagram) => show::out(&format!("\n{diagram}")),
+                None => is_too_large = true,
             }
-            show::out(&timeline::timeline(&outcome, Some(&labeled.trace)));
+            show::out(&timeline::timeline(&outcome, Some(&drawing.trace)));
         }
         if args.links {
             show::out(&links::tables(&outcome, &link_counts));
@@ -461,16 +489,18 @@ fn check_claims(
         // A program that has failed may have produced nothing to measure, which is not a mistake in the experiment.
         bounds.retain(|name, _| measures::find(&all, "[hold]", name).is_ok());
     }
-    measures::hold(&bounds, &all, &outcome.notes)
+    let mut results = measures::Results::of_one_run(&all, &outcome.notes);
+    let plan = if bounds.is_empty() { None } else { Plan::of(&request.experiment()?) };
+    results.runs_without_faults =
+        usize::from(plan.is_some_and(|plan| plan.has_injected_nothing(&outcome.notes)));
+    measures::hold(&bounds, &results)
 }
 
-/// Returns whether the nodes of a lab are ordinary programs, which have no simulation and list no protocol.
+/// Returns whether the nodes of a lab are ordinary programs.
 fn opens_own_sockets(subject: &dyn Subject, program: &Path) -> bool {
-    if subject.worlds().contains(&WorldKind::Sim) {
-        return false;
-    }
     let Ok(output) = subject.command(program).args(["nodes", "--json"]).output() else { return false };
-    serde_json::from_slice::<NodeList>(&output.stdout).is_ok_and(|list| list.protocol.is_none())
+    serde_json::from_slice::<NodeList>(&output.stdout)
+        .is_ok_and(|list| evidence::opens_own_sockets(subject, &list))
 }
 
 /// Checks the `path` that `flag` writes to, so that a mistake is reported before the run.

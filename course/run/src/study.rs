@@ -23,6 +23,9 @@ pub struct Flags {
     /// Save each run as a row of this CSV file. Repeating the command resumes an interrupted study
     #[arg(long, value_name = "FILE", help_heading = "Studies")]
     pub csv: Option<PathBuf>,
+    /// Resume a study although the program has changed, and count the rows of its earlier versions
+    #[arg(long, requires = "csv", help_heading = "Studies")]
+    pub reuse_outdated: bool,
     /// Plot the medians and their spread as SVG
     #[arg(long, value_name = "FILE", group = "figure", help_heading = "Figures")]
     pub plot: Option<PathBuf>,

@@ -307,17 +307,121 @@ fn study_resumes_from_a_file_that_a_spreadsheet_or_pandas_has_saved() {
 }
 
 #[test]
-fn study_keeps_the_runs_of_another_commit_and_names_both() {
+fn rows_of_another_program_are_refused() {
+    let course = Course::new();
+    course.run("run 01 --runs 1 --csv out.csv").expect(0, &[]);
+    let saved = course.course.read("out.csv");
+    write_script(&course.course.path("program"), &format!("{PROGRAM}# edited\n"));
+
+    let refused = course.run("run 01 --runs 2 --csv out.csv");
+
+    refused.expect_usage_error(&["the lab's program has changed", "a new file to --csv", "--reuse-outdated"]);
+    assert_eq!((runs(&course), course.course.read("out.csv")), (1, saved));
+
+    let reused = course.run("run 01 --runs 2 --csv out.csv --reuse-outdated");
+    assert!(reused.expect(0, &[]).stderr.contains("warning: the lab's program has changed"));
+    assert_eq!(runs(&course), 2);
+    course.run("run 01 --runs 2 --csv out.csv").expect_usage_error(&["has changed"]);
+}
+
+#[test]
+fn commit_counts_only_for_rows_without_a_checksum() {
     let course = Course::new();
     let commit = course.course.commit();
     course.run("run 01 --runs 1 --csv out.csv").expect(0, &[]);
-    course.course.replace("out.csv", &commit, "0123456789ab");
-    let warning = course.run("run 01 --runs 2 --csv out.csv").stderr;
-    assert!(
-        warning.contains("keeping runs of commit 0123456789ab") && warning.contains(&commit),
-        "{warning}"
-    );
+    let saved = course.course.read("out.csv");
+    let resume = |text: &str| {
+        course.course.write("out.csv", text);
+        course.run("run 01 --runs 1 --csv out.csv")
+    };
+
+    resume(&saved.replace(&commit, "0123456789ab")).expect(0, &[]);
+
+    let without_checksum = saved.replace("run program", "my note");
+    resume(&without_checksum).expect(0, &[]);
+    resume(&without_checksum.replace(&commit, "0123456789ab"))
+        .expect_usage_error(&["commit 0123456789ab", &commit]);
+    course.course.write("01-counter/experiments/default.toml", "seed = 5\nroles = { acceptors = 2 }");
+    resume(&without_checksum.replace(&commit, &format!("{commit}-dirty")))
+        .expect_usage_error(&["--reuse-outdated"]);
+    assert_eq!(runs(&course), 1);
+}
+
+#[test]
+fn sweep_of_an_ignored_key_is_refused() {
+    let course = Course::new();
+    course.course.write("e.toml", "faults = [{ fault = 'crash', node = 'a1', at = '1s' }]");
+    let study = |flags: &str| course.run(&format!("run 01 --experiment e.toml {flags}"));
+
+    for (flags, key, advice) in [
+        ("--on local --sweep topology.delay=1ms,200ms", "topology.delay", "--on sim"),
+        ("--sweep world=sim,local --topo single --topo linear", "topology.kind", "--on sim"),
+        ("--compare sim,local --sweep sync=1ms,2ms", "sync", "--on sim"),
+        ("--on local --sweep network.loss=0%,5%", "network.loss", "--transport udp"),
+        ("--on local --sweep transport=udp,tcp --sweep weather.loss=0%,5%", "network.loss", "tcp transport"),
+        ("--on local --sweep network={delay='1ms'},{delay='2ms'}", "network.delay", "--on sim"),
+        ("--on local --sweep faults[0].disk=keep,wipe", "faults[0].disk", "--on sim"),
+        ("--topo single --sweep network.delay=1ms,2ms", "network.delay", "topology.delay"),
+    ] {
+        study(flags).expect_usage_error(&[&format!("{key} cannot be swept"), advice]);
+    }
+    assert!(!course.course.path("runs").exists());
+
+    study("--on local --sweep topology.delay=1ms --sweep faults[0].at=1s,2s").expect(0, &[]);
+    study("--on local --transport udp --sweep network.loss=0%,5%").expect(0, &[]);
+}
+
+#[test]
+fn bound_is_refused_if_a_fault_would_be_skipped() {
+    let course = Course::new();
+    let run = |keys: &str, flags: &str| {
+        course.course.write("e.toml", &format!("{keys}\nhold = {{ steps = '..2' }}"));
+        course.run(&format!("run 01 --experiment e.toml {flags}"))
+    };
+
+    for (keys, fault) in [
+        ("faults = [{ fault = 'replay', at = '1s', messages = 1 }]", "faults[0] (`replay`)"),
+        ("faults = [{ fault = 'crash', node = 'a1', at = '1s', disk = 'wipe' }]", "faults[0].disk"),
+        ("network = { loss = '1%' }", "network.loss"),
+        ("topology = { loss = '1%' }", "topology.loss"),
+        ("topology = { cuts = [{ link = 'h1-s1', at = '1s' }] }", "topology.cuts"),
+    ] {
+        for flags in ["--on local", "--compare sim,local"] {
+            run(keys, flags).expect_usage_error(&[&format!("would skip {fault}; next: use --on sim")]);
+        }
+    }
+    assert!(!course.course.path("runs").exists());
+
+    run("topology = { kind = 'linear', delay = '1ms' }", "--on local").expect(0, &["bound met"]);
+    run("network = { loss = '1%' }", "--on local --transport datagram").expect(0, &["bound met"]);
+}
+
+#[test]
+fn wrong_units_end_a_study_after_its_first_run() {
+    let course = Course::new();
+    course.course.write("e.toml", "hold = { end = '..5' }");
+
+    let mixed =
+        course.run("run 01 --runs 9 --sweep roles.acceptors=2,3 --measure end --measure steps --plot p.svg");
+    mixed.expect_usage_error(&["the same unit"]);
+    course.run("run 01 --runs 9 --experiment e.toml").expect_usage_error(&["must use the metric's unit"]);
+
     assert_eq!(runs(&course), 2);
+}
+
+#[test]
+fn import_adds_no_conditions_of_the_default() {
+    let course = Course::new();
+    course
+        .course
+        .write("01-counter/experiments/default.toml", "network = { loss = '5%', duplication = '5%' }");
+    course.course.write("sites.csv", "from,to,one_way_ms\na,b,40");
+
+    course.run("topo 01 --import sites.csv --out net").expect(0, &["not halved"]);
+
+    let experiment: toml::Table = course.course.read("net/experiment.toml").parse().unwrap();
+    assert_eq!(experiment.get("network"), None);
+    assert_eq!(experiment["topology"]["links"][2]["delay"].as_str(), Some("40ms"));
 }
 
 #[test]
@@ -584,14 +688,19 @@ fn host_columns_come_last_also_when_a_file_without_them_is_resumed() {
     course.course.write("out.csv", old);
     // The second command reads what the first has written.
     for runs in [2, 3] {
-        let result = course.run(&format!("run 01 --on local --csv out.csv --runs {runs} --measure end"));
+        let result = course
+            .run(&format!("run 01 --on local --csv out.csv --runs {runs} --measure end --reuse-outdated"));
         result.expect(0, &[&format!("overloaded in 1 of {runs} runs"), "delete the rows"]);
     }
     assert_eq!(runs(&course), 2);
 
     let csv = course.course.read("out.csv");
-    let ends =
-        [",note,host overloaded,host CPU wait [%],host wake delay [us]", ",mine,,,", ",yes,6,80", ",no,7,80"];
+    let ends = [
+        ",note,run program,host overloaded,host CPU wait [%],host wake delay [us]",
+        ",mine,,,,",
+        ",yes,6,80",
+        ",no,7,80",
+    ];
     assert_eq!(csv.lines().count(), ends.len(), "{csv}");
     for (line, end) in csv.lines().zip(ends) {
         assert!(line.ends_with(end), "{csv}");

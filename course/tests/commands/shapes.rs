@@ -57,6 +57,51 @@ fn study_on_the_mininet_page_agrees_with_a_hand_calculation() {
 }
 
 #[test]
+fn study_in_the_readme_of_lab_01_gives_its_table() {
+    let page = fs::read_to_string(Path::new(ROOT).join("01-zmq/README.md")).unwrap().replace("\\\n", "");
+    let mut commands = page.lines().filter_map(|line| line.strip_prefix("cargo course "));
+    let study = commands.find(|command| command.contains("roles.dissemination")).unwrap().replace('\'', "");
+
+    let report = report(&study, &[]);
+
+    let points = report["points"].as_array().unwrap();
+    assert_eq!((points.len(), &report["notes"]), (6, &Value::Array(Vec::new())));
+    let (direct, brokered) = points.split_at(3);
+    for (direct, brokered) in direct.iter().zip(brokered) {
+        let shape = direct["parameters"]["topology"].as_str().unwrap();
+        let [direct_ms, brokered_ms] = [direct, brokered]
+            .map(|point| point["measures"]["Received latency"]["median"].as_u64().unwrap() / 1_000);
+        let row = format!("| `{shape}` | {direct_ms}ms | {brokered_ms}ms |");
+        assert!(page.contains(&row), "the README lacks the row {row}");
+    }
+}
+
+#[test]
+fn run_that_ends_before_its_fault_meets_no_bound() {
+    let file = tempfile::NamedTempFile::with_suffix(".toml").unwrap();
+    let path = file.path().to_str().unwrap();
+    let fault = "faults = [{ fault = 'crash', node = 'a1', at = '5s' }]";
+    let cut = "topology = { delay = '1ms', cuts = [{ link = 'h1-s1', at = '5s' }] }";
+
+    for late in [fault, cut] {
+        fs::write(&file, format!("{late}\nhold = {{ messages = '..1000' }}")).unwrap();
+        course("run 07 --runs 2 --experiment", &[path])
+            .expect(1, &["2 of 2 runs injected none of the faults"]);
+    }
+    fs::write(&file, format!("{fault}\nhold = {{ messages = '..1000' }}")).unwrap();
+    course("run 07 --experiment", &[path]).expect(1, &["bound not met: the run injected none of the faults"]);
+    course("run 07 --sweep faults[0].at=1ms --experiment", &[path]).expect(0, &["bound met"]);
+}
+
+#[test]
+fn wrong_role_is_reported_as_a_flag() {
+    let output = course("topo 07 -t single,3 --role acceptrs=5", &[]);
+
+    output.expect_usage_error(&["--role acceptrs: unknown field"]);
+    assert!(!output.stderr.contains("line"), "{}", output.stderr);
+}
+
+#[test]
 fn one_shape_is_a_single_run_with_the_files_other_keys() {
     let report = report("run 01 --topo tree,depth=3 --experiment", &[EXPERIMENT]);
 

@@ -45,6 +45,16 @@ fn printed_times_give_exact_latencies_and_no_verdict() {
 }
 
 #[test]
+fn bound_under_a_cut_needs_mininet() {
+    let experiment = "faults = [{ fault = 'isolate', node = 'c', at = '0s' }]\nhold = { failed = '..0' }";
+    let course = system(&client("touch started"), experiment);
+
+    run(&course, &[]).expect_usage_error(&["would skip faults[0] (`isolate`); next: use --on mininet"]);
+
+    assert!(!course.path("started").exists());
+}
+
+#[test]
 fn unmet_bound_comes_last() {
     let script = "echo @value takeover 6; echo @value violations 0";
     let course = system(&client(script), "hold = { takeover = '..5', violations = '..0' }");
@@ -422,7 +432,9 @@ fn resumed_study_keeps_the_files_and_points_of_each_row() {
 
     course.write("lib/inner.sh", "echo @start put 1");
     for _ in 0..2 {
-        assert!(study("roles.n=1,2", &[]).contains("warning: lib/inner.sh has changed"));
+        run(&course, &["--sweep", "roles.n=1,2", "--csv", "r.csv"])
+            .expect_usage_error(&["lib/inner.sh has changed"]);
+        assert!(study("roles.n=1,2", &["--reuse-outdated"]).contains("warning: lib/inner.sh has changed"));
     }
 }
 

@@ -5,15 +5,18 @@ use super::placement;
 use super::table::Row;
 use crate::experiment::nodes;
 use anyhow::{Result, bail};
+use course_run::evidence::Intended;
 use course_run::run::{self, Request};
 use course_run::subject::Subject;
 use course_run::sweep::{self, Sweep, TRANSPORT, WORLD};
 use serde_json::{Map, Value};
 use simnet::WorldKind;
+use simnet::lab::experiment::support::Plan;
 use simnet::lab::measure::Measure;
 use simnet::lab::{MEASURED, NodeList, measured_sync};
 use simnet::text::quoted;
 use simnet::trace::Name;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -38,6 +41,15 @@ pub struct Combination {
     pub experiment: PathBuf,
     /// The names of the nodes, or none if the lab's binary cannot list them.
     pub nodes: Vec<Name>,
+    /// The faults of its experiment, or `None` if that is invalid.
+    pub plan: Option<Plan>,
+}
+
+/// The experiment of a combination, and what the lab's binary says about it.
+struct Validated {
+    experiment: Experiment,
+    /// It is `None` if the binary cannot list its nodes.
+    list: Option<NodeList>,
 }
 
 /// Returns all combinations of `sweeps`, and writes an experiment file for each into `folder`. Adds to `notes`
@@ -63,7 +75,7 @@ pub fn all(
 
     let program = &|| subject.command(program);
     let mut combinations = Vec::new();
-    let mut effective_roles = Vec::new();
+    let mut experiments = Vec::new();
     for values in sweep::combinations(sweeps) {
         let value_of = |name: &str| values.iter().find(|(key, _)| *key == name).map(|(_, value)| *value);
         let world = WorldKind::from(value_of(WORLD).unwrap_or(run::world(args, subject).name()));
@@ -74,7 +86,7 @@ pub fn all(
         // A whole table is set before any of its keys, which it would otherwise replace.
         keys.sort_by_key(|(key, _)| !sweeps.iter().any(|sweep| sweep.key.starts_with(&format!("{key}."))));
         let experiment = folder.join(format!("{}.json", combinations.len()));
-        let (contents, list) = match validated(&base, &keys, program, &experiment)? {
+        let own = match validated(&base, &keys, program, &experiment)? {
             Ok(validated) => validated,
             Err(error) => {
                 let roles = role_names(&base, program, &experiment)?;
@@ -87,25 +99,53 @@ pub fn all(
             }
         };
 
-        let mut parameters = csv_parameters(subject, world.name(), transport.as_deref(), &contents);
-        name_links(&mut parameters, contents, &keys)?;
+        let mut parameters = csv_parameters(subject, world.name(), transport.as_deref(), &own.experiment);
+        name_links(&mut parameters, own.experiment.clone(), &keys)?;
         if !args.exec.is_empty() {
             parameters.push(("exec".to_owned(), args.exec.join("; ")));
         }
-        let nodes = node_names(list.as_ref());
-        effective_roles.push(list.map(|list| list.roles).unwrap_or_default());
-        combinations.push(Combination { swept, parameters, world, transport, experiment, nodes });
+        let nodes = node_names(own.list.as_ref());
+        let plan = Plan::of(&own.experiment);
+        combinations.push(Combination { swept, parameters, world, transport, experiment, nodes, plan });
+        experiments.push(own);
     }
+    check_evidence(request, &combinations, &experiments)?;
+    let effective_roles: Vec<Value> =
+        experiments.into_iter().map(|own| own.list.map(|list| list.roles).unwrap_or_default()).collect();
     notes.extend(overridden_roles(sweeps, &effective_roles));
 
     let mut unswept_nodes = Vec::new();
     if base.contains_key("placement")
-        && let Ok((_, nodes)) = validated(&base, &[], program, &folder.join("base.json"))?
+        && let Ok(unswept) = validated(&base, &[], program, &folder.join("base.json"))?
     {
-        unswept_nodes = node_names(nodes.as_ref());
+        unswept_nodes = node_names(unswept.list.as_ref());
     }
     notes.extend(placement::prepare(&combinations, &unswept_nodes, args.link.as_ref())?);
     Ok(combinations)
+}
+
+/// Fails if a combination would ignore a parameter in which it differs from another, or skip a fault despite bounds.
+fn check_evidence(request: &Request, combinations: &[Combination], experiments: &[Validated]) -> Result<()> {
+    let mut occurrences: BTreeMap<&(String, String), usize> = BTreeMap::new();
+    for parameter in combinations.iter().flat_map(|combination| &combination.parameters) {
+        *occurrences.entry(parameter).or_default() += 1;
+    }
+
+    for (combination, Validated { experiment, list }) in combinations.iter().zip(experiments) {
+        let Combination { world, transport, parameters, .. } = combination;
+        let Some(list) = list else { continue };
+        let Some(intended) = Intended::new(&*request.subject, experiment, world, transport.as_deref(), list)
+        else {
+            continue;
+        };
+
+        let varied = parameters.iter().filter(|parameter| occurrences[parameter] < combinations.len());
+        intended.check_varied(&Vec::from_iter(varied.map(|(key, _)| key.clone())))?;
+        if !request.claims.hold.is_empty() {
+            intended.check_faults()?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the parameters that identify a combination in the CSV file.
@@ -196,6 +236,12 @@ fn base(request: &Request, sweeps: &[Sweep], saved: &[Row], notes: &mut Vec<Stri
         && varies_keys
         && !sweeps.iter().any(|sweep| sweep.key.starts_with("faults"));
     if drops_faults && base.contains_key("faults") {
+        if !request.claims.hold.is_empty() {
+            bail!(
+                "the bounds in [hold] cannot be checked, because a sweep skips the faults of the lab's default experiment; next: pass --experiment {} to keep them",
+                quoted(file)
+            );
+        }
         base.remove("faults");
         notes.push(format!(
             "ignoring the faults of the lab's default experiment, because they refer to specific nodes and times; next: pass --experiment {} to keep them",
@@ -213,7 +259,7 @@ fn validated(
     keys: &[(&str, &str)],
     program: &dyn Fn() -> Command,
     path: &Path,
-) -> Result<Result<(Experiment, Option<NodeList>), String>> {
+) -> Result<Result<Validated, String>> {
     let mut experiment = base.clone();
     for (key, value) in keys {
         sweep::set(&mut experiment, key, value, false)?;
@@ -225,7 +271,7 @@ fn validated(
     }
 
     let answer = query_nodes(&experiment, program, path)?;
-    Ok(answer.map(|nodes| (experiment, nodes)))
+    Ok(answer.map(|list| Validated { experiment, list }))
 }
 
 /// Writes `experiment` to `path`, and passes it to the lab's binary. The inner result holds the nodes, if the binary

@@ -10,7 +10,7 @@ use simnet::local::node::unix_us;
 use simnet::text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, BufWriter, Write};
+use std::io::{self, BufRead, BufWriter, Write};
 use std::path::{Path, PathBuf, absolute};
 use tempfile::TempDir;
 
@@ -67,7 +67,8 @@ impl<'a> PointsFile<'a> {
     pub fn runs(&self) -> Result<BTreeSet<String>> {
         let mut runs = BTreeSet::new();
         for line in lines(self.path)? {
-            runs.extend(run_of(&line?).map(str::to_owned));
+            let line = line.with_context(|| format!("cannot read {}", self.path.display()))?;
+            runs.extend(run_of(&line).map(str::to_owned));
         }
         Ok(runs)
     }
@@ -139,7 +140,7 @@ fn open_to_append(path: &Path) -> io::Result<File> {
 }
 
 fn lines(path: &Path) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>>> {
-    Ok(BufReader::new(File::open(path)?).split(b'\n'))
+    Ok(text::open_records(path).map_err(io::Error::other)?.split(b'\n'))
 }
 
 /// Returns the tag `run` of a line. No other tag can imitate it, because an `=` in a value is escaped.

@@ -15,6 +15,7 @@ pub mod single;
 pub(crate) mod style;
 mod table;
 mod timeline;
+mod versions;
 
 pub use points::{Point, Points, Quartiles};
 
@@ -44,6 +45,7 @@ use std::io::stderr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use table::{FINISHED, Index, Row, Table, UNKNOWN};
+use versions::Binary;
 
 /// The CSV column that holds the directory with the logs and files of a system's run.
 const DIRECTORY_COLUMN: &str = "run directory";
@@ -71,6 +73,8 @@ pub struct Study<'a> {
     /// The git commit of the sources, or an empty string outside a repository.
     commit: String,
     program: PathBuf,
+    /// The version of `program`, unless the subject is a system.
+    binary: Option<Binary>,
     sweeps: Vec<Sweep>,
     combinations: Vec<Combination>,
     /// The notes on the sweeps that are known before any run.
@@ -138,6 +142,7 @@ pub fn run(request: &Request) -> Result<u8> {
     let worlds: Vec<&WorldKind> = combinations.iter().map(|combination| &combination.world).collect();
     let kubernetes = kubernetes::prepare(args, workspace, subject, &worlds)?;
     let commit = workspace.commit_variable().map(|(_, commit)| commit).unwrap_or_default();
+    let binary = if subject.system_file().is_none() { Some(Binary::read(&program)?) } else { None };
     let study = Study {
         args,
         workspace,
@@ -149,6 +154,7 @@ pub fn run(request: &Request) -> Result<u8> {
         measure,
         commit,
         program,
+        binary,
         sweeps,
         combinations,
         notes,
@@ -314,7 +320,8 @@ impl Study<'_> {
         all.join(" ")
     }
 
-    /// Restores the parameters of the `rows` that are already in the CSV file. Fails if they differ from the study's.
+    /// Restores the parameters of the `rows` that are already in the CSV file. Fails if they or the program
+    /// differ from the study's.
     fn check_saved_rows(&self, rows: &mut [Row]) -> Result<()> {
         let Some(path) = &self.args.study.csv else { return Ok(()) };
         let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
@@ -326,8 +333,7 @@ impl Study<'_> {
             restore_parameters(row, &values);
             self.check_parameters(row, values.keys().copied(), path)?;
         }
-        self.warn_if_outdated(rows, path);
-        Ok(())
+        versions::check(self, rows, path)
     }
 
     /// Checks that `row`, which was read from `path`, differs from this study only in the values of swept keys.
@@ -364,40 +370,6 @@ impl Study<'_> {
     fn is_part_of_value(&self, key: &str) -> bool {
         (!self.args.topo.is_empty() && changes_shape(key))
             || self.sweeps.iter().any(|sweep| sweep.sets_part(key))
-    }
-
-    /// Warns if `rows`, which were read from `path`, may come from another version of the lab.
-    fn warn_if_outdated(&self, rows: &[Row], path: &Path) {
-        let file = self.workspace.shown(path);
-        let other_commits: BTreeSet<&str> =
-            rows.iter().map(|row| &*row.commit).filter(|commit| *commit != self.commit).collect();
-        if !other_commits.is_empty() {
-            let theirs = other_commits.into_iter().map(describe_commit).collect::<Vec<_>>().join(" and ");
-            warn(format_args!(
-                "warning: keeping runs of {theirs} in {file}, but the sources are at {}; delete the file to repeat all runs",
-                describe_commit(&self.commit)
-            ));
-        } else if self.subject.system_file().is_none() && !rows.is_empty() && is_newer(&self.program, path) {
-            warn(format_args!("the lab's binary is newer than {file}; delete the file to repeat all runs"));
-        }
-
-        let Some(system) = self.subject.system_file() else { return };
-        for script in scripts::changed(system, rows) {
-            warn(format_args!(
-                "warning: {script} has changed since some runs in {file}; delete {file} to repeat all runs"
-            ));
-        }
-        // The rows of an earlier release have no checksums.
-        if let Some(row) = rows.iter().find(|row| sweep::value(&row.others, scripts::COLUMN).is_empty()) {
-            for script in
-                self.scripts(system, &row.parameters).paths().filter(|script| is_newer(script, path))
-            {
-                let script = self.workspace.shown(script);
-                warn(format_args!(
-                    "warning: {script} is newer than {file}; delete {file} to repeat all runs"
-                ));
-            }
-        }
     }
 
     fn scripts(&self, system: &Path, parameters: &[(String, String)]) -> Scripts {
@@ -521,6 +493,9 @@ impl Study<'_> {
         // This is a closure so that the finished runs are saved below, even after an early return.
         let run_all = || {
             for (done, Missing { seed, combination, saved }) in missing.into_iter().enumerate() {
+                if done == 1 || done == self.combinations.len() {
+                    Points::new(self, rows).check_units()?;
+                }
                 // Once every combination has run with the first seed, warn if the requested metric is
                 // missing, because its name may be misspelled. This is not an error, because a later seed may
                 // still produce it.
@@ -607,7 +582,7 @@ impl Study<'_> {
         };
 
         let outcome = outcome::parse(&line)?;
-        let mut references = Vec::new();
+        let mut references = Vec::from_iter(self.binary.as_ref().map(Binary::cell).transpose()?);
         if let Some(file) = &mut performed.points_file {
             let run = file.add(self.subject.name(), &outcome, &combination.swept)?;
             references.push((line_protocol::COLUMN.to_owned(), run));
@@ -738,19 +713,6 @@ fn has_operations(row: &Row) -> bool {
 
 fn describe_value(value: &str) -> &str {
     if value.is_empty() { "its default" } else { value }
-}
-
-fn describe_commit(commit: &str) -> String {
-    if commit.is_empty() { "an unknown commit".to_owned() } else { format!("commit {commit}") }
-}
-
-/// Returns whether `file` was modified after `other`, or `false` if either time is unknown.
-fn is_newer(file: &Path, other: &Path) -> bool {
-    let modified = |path: &Path| fs::metadata(path).and_then(|data| data.modified());
-    match (modified(file), modified(other)) {
-        (Ok(file_time), Ok(other_time)) => file_time > other_time,
-        _ => false,
-    }
 }
 
 /// Moves a terminal's cursor to the start of its line, and erases that line.

@@ -1,11 +1,12 @@
 //! Summarizes the runs of each parameter combination as medians and quartiles.
 
 use super::table::{FINISHED, HELD, Index, Row, units};
-use super::{Study, notes, omitted, overload};
+use super::{Study, notes, omitted, overload, style};
 use anyhow::{Context, Result, ensure};
 use course_run::measures::{self, Measured, Results, UNREACHED, rank};
 use course_run::{show, sweep};
 use serde_json::{Map, Value, json};
+use simnet::lab::experiment::support::Plan;
 use simnet::lab::measure::Unit;
 use simnet::lab::quotient;
 use simnet::lab::result::rounded_decimal;
@@ -41,6 +42,8 @@ pub struct Point<'a> {
     units: Vec<(&'a str, Unit)>,
     /// The entry of `measure.expected` for one of the swept values, in the unit of the experiment's main measure.
     expected: Option<Measured>,
+    /// The faults of its experiment.
+    plan: Option<&'a Plan>,
 }
 
 /// The quartiles of one measure over several runs.
@@ -158,8 +161,13 @@ impl Point<'_> {
             by_run
                 .insert(name.to_owned(), self.rows.iter().map(|row| ranked_value(row, name, unit)).collect());
         }
-        let notes = self.rows.iter().map(|row| notes::of_row(row).map(String::from).collect()).collect();
-        Results { prefix, medians: self.medians(), by_run, notes }
+        let notes: Vec<Vec<String>> =
+            self.rows.iter().map(|row| notes::of_row(row).map(String::from).collect()).collect();
+        let runs_without_faults = match self.plan {
+            Some(plan) => notes.iter().filter(|of_run| plan.has_injected_nothing(of_run)).count(),
+            None => 0,
+        };
+        Results { prefix, medians: self.medians(), by_run, notes, runs_without_faults }
     }
 
     /// Returns this combination's entry in the JSON report.
@@ -231,7 +239,13 @@ impl<'a> Points<'a> {
         for combination in &study.combinations {
             let positions = study.seeds().filter_map(|seed| index.position(&combination.parameters, seed));
             let own_rows = positions.map(|position| &rows[position]).collect();
-            all.push(Point { swept: &combination.swept, rows: own_rows, units: Vec::new(), expected: None });
+            all.push(Point {
+                swept: &combination.swept,
+                rows: own_rows,
+                units: Vec::new(),
+                expected: None,
+                plan: combination.plan.as_ref(),
+            });
         }
 
         let units = units(all.iter().flat_map(|point| point.rows.iter().copied()));
@@ -286,6 +300,27 @@ impl<'a> Points<'a> {
             selected.push(self.default_measure(&all)?);
         }
         Ok(selected)
+    }
+
+    /// Fails if the runs so far show that a bound has the wrong unit, or that a figure would mix units.
+    pub(super) fn check_units(&self) -> Result<()> {
+        let all = self.measures();
+        for (name, bound) in &self.study.claims.hold {
+            if let Ok(measured) = measures::find(&all, "[hold]", name)
+                && measured.number != UNREACHED
+            {
+                measures::check_unit(name, &measured, bound)?;
+            }
+        }
+
+        let Ok(selected) = self.selected() else { return Ok(()) };
+        let flags = &self.study.args.study;
+        for (flag, path) in [("--plot", &flags.plot), ("--cdf", &flags.cdf)] {
+            if path.is_some() && !style::may_become_decimal(&selected) {
+                style::common_quantity(flag, &selected)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the first of `measure.only`, the first latency among `all`, or the first value of a system.
@@ -459,8 +494,13 @@ mod tests {
     #[test]
     fn unfinished_run_counts_as_slowest() {
         let medians = |rows: &[Row]| {
-            let point =
-                Point { swept: &[], rows: rows.iter().collect(), units: units(rows.iter()), expected: None };
+            let point = Point {
+                swept: &[],
+                rows: rows.iter().collect(),
+                units: units(rows.iter()),
+                expected: None,
+                plan: None,
+            };
             point.medians().into_iter().map(|measured| measured.number).collect::<Vec<_>>()
         };
         let unfinished = "undecided within its bound";

@@ -3,6 +3,7 @@
 //! The scripts are the files that the system file names, those that they name or import, and so on.
 
 use super::table::Row;
+use super::versions;
 use course_run::sweep;
 use simnet::TraceHash;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +15,7 @@ use std::path::{Path, PathBuf};
 pub const COLUMN: &str = "run scripts";
 const SEPARATOR: &str = " // ";
 const EXTENSIONS: [&str; 8] = ["sh", "bash", "py", "js", "rb", "pl", "lua", "awk"];
-/// A larger file is not read, and is identified by its size and time.
+/// A larger file is no script. Unless it is a program, it is identified by its size and time.
 const MAX_READ_BYTES: u64 = 1 << 20;
 const MAX_FILES: usize = 200;
 
@@ -57,11 +58,6 @@ impl Scripts {
         Scripts { directory, files }
     }
 
-    /// Returns the paths of the files that are certainly not a run's output.
-    pub fn paths(&self) -> impl Iterator<Item = &Path> {
-        self.files.iter().filter(|(_, version)| version.is_script).map(|(path, _)| path.as_path())
-    }
-
     /// Returns the cell for a run that began when the files were found. It omits the files that the run has written.
     pub fn cell(&self) -> (String, String) {
         let mut entries = Vec::new();
@@ -81,7 +77,9 @@ pub fn changed<'a>(system: &Path, rows: &'a [Row]) -> BTreeSet<&'a str> {
         rows.iter().flat_map(|row| sweep::value(&row.others, COLUMN).split(SEPARATOR)).collect();
     let mut names = BTreeSet::new();
     for (name, saved) in entries.into_iter().filter_map(|entry| entry.rsplit_once('=')) {
-        if checksum(&system.with_file_name(name)) != saved {
+        let path = system.with_file_name(name);
+        // A file from an earlier release identifies a large program by its stamp.
+        if checksum(&path) != saved && hash_of_stamp(&path) != saved {
             names.insert(name);
         }
     }
@@ -128,15 +126,40 @@ fn contents(path: &Path) -> Option<Vec<u8>> {
     if metadata.is_file() && metadata.len() <= MAX_READ_BYTES { fs::read(path).ok() } else { None }
 }
 
-fn stamp(path: &Path) -> String {
+/// Returns the size of a file and the time of its last change.
+pub fn stamp(path: &Path) -> String {
     format!("{:?}", path.metadata().ok().map(|known| (known.len(), known.modified().ok())))
 }
 
-fn checksum(path: &Path) -> String {
+fn hash_of_stamp(path: &Path) -> String {
     let mut hash = TraceHash::default();
-    match contents(path) {
-        Some(bytes) => hash.write(&bytes),
-        None => stamp(path).hash(&mut hash),
-    }
+    stamp(path).hash(&mut hash);
     hash.to_string()
+}
+
+fn checksum(path: &Path) -> String {
+    if let Some(bytes) = contents(path) {
+        let mut hash = TraceHash::default();
+        hash.write(&bytes);
+        return hash.to_string();
+    }
+    // A build may rewrite a program without changing it.
+    if is_executable(path)
+        && let Ok(checksum) = versions::checksum(path)
+    {
+        return checksum;
+    }
+    hash_of_stamp(path)
+}
+
+#[cfg(unix)]
+fn is_executable(path: &Path) -> bool {
+    use std::os::unix::fs::MetadataExt;
+    path.metadata().is_ok_and(|known| known.mode() & 0o111 != 0)
+}
+
+/// System files run only on Unix.
+#[cfg(not(unix))]
+fn is_executable(_: &Path) -> bool {
+    false
 }

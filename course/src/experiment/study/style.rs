@@ -91,6 +91,11 @@ pub fn common_quantity(flag: &str, measures: &[Measured]) -> Result<&'static str
     Ok(quantity(first))
 }
 
+/// Returns whether later runs may give all `measures` the same unit, because a count becomes decimal with its first fraction.
+pub fn may_become_decimal(measures: &[Measured]) -> bool {
+    measures.iter().all(|measure| ["count", "decimal number"].contains(&quantity(measure)))
+}
+
 fn quantity(measure: &Measured) -> &'static str {
     match measure.unit {
         Unit::Time => "time",
@@ -150,7 +155,10 @@ pub fn axis(values: impl Iterator<Item = f64> + Clone, scale: Scale, title: Stri
 pub fn check_path(flag: &str, path: &Path) -> Result<()> {
     let name = path.display();
     if path.is_dir() || path.extension().is_none_or(|end| !end.eq_ignore_ascii_case("svg")) {
-        bail!("{flag} must name a file that ends with .svg, got {name}");
+        bail!(
+            "{flag} must name a file that ends with .svg, got {name}; next: for another format, convert that file, as with \
+             `rsvg-convert --format pdf --output figure.pdf figure.svg`"
+        );
     }
     std::fs::create_dir_all(path.parent().unwrap_or(path))
         .with_context(|| format!("could not create the directory of {name}; next: choose another path"))

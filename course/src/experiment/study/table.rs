@@ -12,7 +12,7 @@ use simnet::report::wall_clock;
 use simnet::text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Seek, Write};
+use std::io::{self, BufWriter, Read, Seek, Write};
 use std::path::Path;
 use std::time::Duration;
 
@@ -162,8 +162,7 @@ pub fn read(path: &Path) -> Result<Table> {
 
     let wrong_format =
         || format!("{name} was not written by `cargo course run --csv`; next: choose another file");
-    // Distributions can make the file larger than `text::read` allows.
-    let records = spreadsheet::saved_rows(&io::read_to_string(text::open(path)?)?);
+    let records = spreadsheet::saved_rows(&read_text(path)?.with_context(wrong_format)?);
     let width = records.iter().map(Vec::len).max().unwrap_or(0);
     let Some((headings, records)) = records.split_first() else { return Ok(Table::default()) };
     let mut headings = headings.clone();
@@ -186,6 +185,21 @@ pub fn read(path: &Path) -> Result<Table> {
         rows.push(row);
     }
     Ok(Table { rows, headings: headings.split_off(first_saved) })
+}
+
+/// Reads a file, which distributions can make larger than `text::read` allows. Returns `None` if the start of a file of
+/// that size has no header.
+fn read_text(path: &Path) -> Result<Option<String>> {
+    let unreadable = || format!("could not read {}", path.display());
+    let mut file = text::open_records(path)?;
+    let mut bytes = Vec::new();
+    let length = file.by_ref().take(text::MAX_FILE_BYTES).read_to_end(&mut bytes).with_context(unreadable)?;
+    if length as u64 == text::MAX_FILE_BYTES && !String::from_utf8_lossy(&bytes).contains("commit") {
+        return Ok(None);
+    }
+
+    file.read_to_end(&mut bytes).with_context(unreadable)?;
+    Ok(Some(String::from_utf8(bytes).with_context(unreadable)?))
 }
 
 /// Returns the name of each column. One that repeats an earlier heading gets an empty name.

@@ -1,6 +1,6 @@
 //! Reads the unit and the direction of latencies from their heading in a CSV file.
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 
 /// The words for milliseconds.
 const MILLISECONDS: [&str; 6] = ["ms", "msec", "msecs", "millis", "millisecond", "milliseconds"];
@@ -41,21 +41,27 @@ pub enum Position {
     Table,
 }
 
-/// Fails if `heading` has another unit than milliseconds. Returns a warning if it names one-way delays, which are about
-/// to be halved.
-pub fn check(heading: &str, position: Position, is_one_way: bool) -> Result<Option<String>> {
+/// Fails if `heading` has another unit than milliseconds.
+pub fn check_unit(heading: &str, position: Position) -> Result<()> {
     ensure!(
         !ends_with_other_unit(heading, position) && !names_delay_in_other_unit(heading),
         "the latencies must be in milliseconds, but their heading is `{heading}`; next: convert them if they are not, \
          and change the heading to `latency_ms`"
     );
+    Ok(())
+}
 
-    if is_one_way || !lowercase_letters(heading).contains("oneway") {
-        return Ok(None);
+/// Returns whether the `headings` of a table say that it has one-way delays. Fails if they also name round trips.
+pub fn say_one_way(headings: &[String]) -> Result<bool> {
+    let naming = |word: &str| headings.iter().find(|heading| lowercase_letters(heading).contains(word));
+    let Some(one_way) = naming("oneway") else { return Ok(false) };
+    if let Some(round_trip) = naming("roundtrip").or(naming("rtt")) {
+        bail!(
+            "`{one_way}` names one-way delays, but `{round_trip}` names round trips; next: add --one-way if the values are \
+             one-way delays, or else remove those words"
+        );
     }
-    Ok(Some(format!(
-        "halving the latencies as round-trip times, although their heading is `{heading}`; next: add --one-way"
-    )))
+    Ok(true)
 }
 
 /// Returns whether `heading` says that its cells are delays, as `avg_rtt` and `time (ms)` do.
@@ -134,8 +140,8 @@ mod tests {
             "time (s)",
             "latency (second)",
         ] {
-            assert!(check(heading, Position::Column, false).is_err(), "{heading}");
-            assert!(check(heading, Position::Table, false).is_err(), "{heading}");
+            assert!(check_unit(heading, Position::Column).is_err(), "{heading}");
+            assert!(check_unit(heading, Position::Table).is_err(), "{heading}");
         }
     }
 
@@ -144,7 +150,7 @@ mod tests {
         for heading in
             ["rtt", "rtt_ms_avg", "US latency in milliseconds", "Azure's latency", "us-east-1", "Region (US)"]
         {
-            assert_eq!(check(heading, Position::Table, false).unwrap(), None, "{heading}");
+            assert!(check_unit(heading, Position::Table).is_ok(), "{heading}");
         }
     }
 }

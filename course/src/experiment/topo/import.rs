@@ -77,9 +77,7 @@ pub fn topology(path: &Path, options: Options<'_>) -> Result<Table> {
         warn(warning);
     }
     if !is_graphml && options.sites.is_empty() && sites.labels.len() > MANY_SITES {
-        show::out(
-            "to keep only some sites, which also starts Mininet much sooner, add --sites NAME,NAME,…\n",
-        );
+        show::out("to choose the sites of the nodes, add --sites NAME,NAME,…\n");
     }
     Ok(topology)
 }
@@ -115,12 +113,12 @@ fn read_graphml(text: &str, options: Options<'_>) -> Result<Contents> {
 }
 
 fn read_csv(text: &str, options: Options<'_>) -> Result<Contents> {
-    let mut latencies = matrix::read(text, options.is_one_way)?;
-    let description = latencies.description(options.is_one_way);
+    let mut latencies = matrix::read(text, options)?;
+    let description = latencies.description();
     if !options.sites.is_empty() {
         latencies.keep(&selection::find(&latencies.labels, options.sites)?);
     }
-    Ok(Contents { sites: latencies.into_sites(options.is_one_way), description, is_graphml: false })
+    Ok(Contents { sites: latencies.into_sites(), description, is_graphml: false })
 }
 
 /// Formats two lines about a file in which `pairs` of its `sites` have `values_ms`, whose `meaning` is a sentence.
@@ -350,7 +348,7 @@ mod tests {
 
     #[test]
     fn rate_comes_with_a_warning_about_sweeps() {
-        let mut sites = matrix::read(",a,b\na,0,80\n", false).unwrap().into_sites(false);
+        let mut sites = matrix::read(",a,b\na,0,80\n", Options::default()).unwrap().into_sites();
 
         sites.table(Options { rate: Some("10mbit"), ..Options::default() }).unwrap();
 

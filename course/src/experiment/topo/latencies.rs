@@ -25,14 +25,18 @@ pub struct Latencies {
     pub values: Vec<Latency>,
     /// The warnings about cells that were ambiguous or not used.
     pub warnings: Vec<String>,
+    /// The titles, and the heading of the latencies.
+    pub headings: Vec<String>,
+    /// Whether the values are one-way delays instead of round-trip times.
+    pub is_one_way: bool,
 }
 
 impl Latencies {
     /// Says what the file holds, and how it is interpreted.
-    pub fn description(&self, is_one_way: bool) -> String {
+    pub fn description(&self) -> String {
         let by_pair = self.by_pair();
         let values_ms: Vec<f64> = by_pair.values().flat_map(|values_ms| counted(values_ms)).collect();
-        let meaning = if is_one_way {
+        let meaning = if self.is_one_way {
             "they are read as one-way delays, and not halved"
         } else {
             "they are read as round-trip times, and halved; for one-way delays, add --one-way"
@@ -54,7 +58,7 @@ impl Latencies {
     }
 
     /// Links each pair of sites that has a latency, with the mean of its values.
-    pub fn into_sites(mut self, is_one_way: bool) -> Sites {
+    pub fn into_sites(mut self) -> Sites {
         self.warn_of_zeros();
         self.warn_of_repetitions();
 
@@ -63,7 +67,7 @@ impl Latencies {
         for latency in self.values.iter().filter(|latency| latency.from == latency.to) {
             links.push((latency.from, latency.to, Some(latency.ms)));
         }
-        let legs = if is_one_way { 1.0 } else { 2.0 };
+        let legs = if self.is_one_way { 1.0 } else { 2.0 };
         for ((a, b), values_ms) in self.by_pair() {
             let values_ms = counted(&values_ms);
             let mean_ms = values_ms.iter().sum::<f64>() / values_ms.len() as f64;

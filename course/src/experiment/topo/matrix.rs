@@ -1,11 +1,13 @@
 //! Reads the latencies between sites from a CSV file.
 
 use super::heading::{self, Position};
+use super::import::Options;
 use super::latencies::{Latencies, Latency};
 use super::{other_layouts, selection};
 use crate::spreadsheet;
 use anyhow::{Context, Error, Result, bail, ensure};
 use simnet::text::plural;
+use std::collections::BTreeMap;
 
 /// The cells that mean that a latency was not measured.
 const MISSING: [&str; 8] = ["", "-", "–", "—", "x", "na", "n/a", "nan"];
@@ -14,14 +16,14 @@ const NO_NAMES: &str = "the first row has latencies, so the sites have no names;
 
 /// Parses a matrix whose first row and column name the sites, or a list with the columns from, to and latency.
 ///
-/// Latencies are round-trip times in milliseconds, unless `is_one_way`.
-pub fn read(text: &str, is_one_way: bool) -> Result<Latencies> {
+/// Latencies are round-trip times in milliseconds, unless `options` or a heading say that they are one-way.
+pub fn read(text: &str, options: Options<'_>) -> Result<Latencies> {
     let (titles, table) = split_titles(text);
-    read_table(&titles, &table, is_one_way)
+    read_table(&titles, &table, options)
         .map_err(|error| other_layouts::explain_title(&table).map_or(error, Error::msg))
 }
 
-fn read_table(titles: &[String], text: &str, is_one_way: bool) -> Result<Latencies> {
+fn read_table(titles: &[String], text: &str, options: Options<'_>) -> Result<Latencies> {
     let rows = spreadsheet::rows(text)?;
     ensure!(
         rows.len() >= 2 && rows[0].len() >= 2,
@@ -31,16 +33,19 @@ fn read_table(titles: &[String], text: &str, is_one_way: bool) -> Result<Latenci
 
     let mut latencies = Latencies::default();
     for title in titles {
-        latencies.warnings.push(format!("ignoring the title `{title}`"));
-        latencies.warnings.extend(heading::check(title, Position::Table, is_one_way)?);
+        latencies.warnings.push(format!("reading `{title}` as a title, and not as a row"));
+        heading::check_unit(title, Position::Table)?;
+        latencies.headings.push(title.clone());
     }
-    let measurements = match read_cells(&rows, is_one_way, &mut latencies) {
+    let measurements = match read_cells(&rows, options.sites, &mut latencies) {
         Ok(measurements) => measurements,
         Err(error) => return Err(other_layouts::explain_wide_list(&rows).map_or(error, Error::msg)),
     };
     latencies.warnings.extend(check_decimal_marks(&measurements, spreadsheet::has_semicolons(text))?);
+    latencies.is_one_way = options.is_one_way || heading::say_one_way(&latencies.headings)?;
+    let mut index_of = latencies.labels.iter().cloned().zip(0..).collect();
     for measurement in measurements {
-        add(&mut latencies, measurement)?;
+        add(&mut latencies, &mut index_of, measurement)?;
     }
 
     if may_be_latencies(&latencies.labels) {
@@ -76,26 +81,65 @@ fn split_titles(text: &str) -> (Vec<String>, String) {
     (titles, table)
 }
 
-/// Returns the cells of a list or a matrix, and adds the sites of a matrix and any warnings to `latencies`.
-fn read_cells(rows: &[Vec<String>], is_one_way: bool, latencies: &mut Latencies) -> Result<Vec<Measurement>> {
+/// Returns the cells of a list or a matrix, and adds the heading, the sites of a matrix and any warnings to `latencies`.
+/// `wanted` has the values of `--sites`.
+fn read_cells(
+    rows: &[Vec<String>],
+    wanted: &[String],
+    latencies: &mut Latencies,
+) -> Result<Vec<Measurement>> {
     let header = &rows[0];
     let body = &rows[1..];
     if is_list(header, body) {
-        return read_list(rows, is_one_way, &mut latencies.warnings);
+        return read_list(rows, latencies);
     }
 
     if has_corner(header, body) {
-        latencies.warnings.extend(heading::check(&cell(header, 0), Position::Table, is_one_way)?);
+        heading::check_unit(&cell(header, 0), Position::Table)?;
+        latencies.headings.push(cell(header, 0));
     }
-    latencies.labels = column_labels(header, body)?;
-    latencies.warnings.extend(check_row_labels(&latencies.labels, body)?);
-    read_matrix(&latencies.labels, body)
+    let labels = column_labels(header, body)?;
+    // Without a corner, only the length of the first row shows that its first cell is a site.
+    let corner =
+        if has_corner(header, body) { "" } else { ", and an empty cell at the start of the first row" };
+    let without_column = rows_without_column(&labels, body, corner)?;
+    if wanted.is_empty() {
+        ensure!(without_column.is_empty(), advice_on_rows(&without_column, corner));
+    }
+
+    let candidates = [&labels[..], &without_column].concat();
+    let chosen: Vec<&String> =
+        selection::find(&candidates, wanted)?.into_iter().map(|site| &candidates[site]).collect();
+    let mut sites = body.to_vec();
+    sites.retain(|row| !without_column.contains(&cell(row, 0)) || chosen.contains(&&cell(row, 0)));
+    let measurements = read_matrix(&labels, &sites);
+    latencies.labels = labels;
+    measurements
 }
 
-/// Adds the sites of a cell to `latencies`, and its value if it has one.
-fn add(latencies: &mut Latencies, measurement: Measurement) -> Result<()> {
-    let from = find_or_add(&mut latencies.labels, &measurement.from);
-    let to = find_or_add(&mut latencies.labels, &measurement.to);
+/// Explains what to do about the `rows` of a matrix that have no column. `corner` ends the advice to add one.
+fn advice_on_rows(rows: &[String], corner: &str) -> String {
+    let subject = match rows {
+        [only] => format!("the row `{only}` has no column, so it may not be a site"),
+        _ => format!("the rows `{}` have no column, so they may not be sites", rows.join("`, `")),
+    };
+    format!(
+        "{subject}; next: delete such a row, or, if it is a site, add a last column with only its name{corner}"
+    )
+}
+
+/// Adds the sites of a cell to `latencies`, and its value if it has one. `index_of` has the index of each label.
+fn add(
+    latencies: &mut Latencies,
+    index_of: &mut BTreeMap<String, usize>,
+    measurement: Measurement,
+) -> Result<()> {
+    let [from, to] = [&measurement.from, &measurement.to].map(|label| {
+        *index_of.entry(label.clone()).or_insert_with(|| {
+            latencies.labels.push(label.clone());
+            latencies.labels.len() - 1
+        })
+    });
     let value_ms = if from == to {
         // A diagonal may have any placeholder, such as 0.
         latency(&measurement.text).flatten().filter(|ms| *ms > 0.0)
@@ -191,14 +235,16 @@ fn is_list(header: &[String], body: &[Vec<String>]) -> bool {
     latency(&last).is_some() && body.iter().all(|row| cell(row, 0) != last)
 }
 
-fn read_list(rows: &[Vec<String>], is_one_way: bool, warnings: &mut Vec<String>) -> Result<Vec<Measurement>> {
+fn read_list(rows: &[Vec<String>], latencies: &mut Latencies) -> Result<Vec<Measurement>> {
+    let Latencies { headings, warnings, .. } = latencies;
     // A first row with an invalid latency is no header if that starts like a number.
     let heading = cell(&rows[0], 2);
     let starts_like_number =
         heading.trim_start_matches(['-', '+', '.']).starts_with(|c: char| c.is_ascii_digit());
     let has_header = latency(&heading).is_none() && !starts_like_number;
     if has_header {
-        warnings.extend(heading::check(&heading, Position::Column, is_one_way)?);
+        heading::check_unit(&heading, Position::Column)?;
+        headings.push(heading.clone());
         if !heading::names_delay(&heading) {
             warnings.push(format!(
                 "reading the first row, `{}`, as a header; next: if it is a link, give it a number of milliseconds",
@@ -290,9 +336,9 @@ fn column_labels(header: &[String], body: &[Vec<String>]) -> Result<Vec<String>>
     Ok(labels)
 }
 
-/// Returns a warning if a row names a site that has no column. Fails if a column also lacks its row, because one of
-/// the two names is then probably misspelled.
-fn check_row_labels(labels: &[String], body: &[Vec<String>]) -> Result<Option<String>> {
+/// Returns the names of the rows that have no column. Fails if a column also lacks its row, because one of the two
+/// names is then probably misspelled. `corner` ends the advice to add a column.
+fn rows_without_column(labels: &[String], body: &[Vec<String>], corner: &str) -> Result<Vec<String>> {
     let mut without_column = Vec::new();
     let mut without_row: Vec<&str> = labels.iter().map(String::as_str).collect();
     for row in body {
@@ -302,7 +348,7 @@ fn check_row_labels(labels: &[String], body: &[Vec<String>]) -> Result<Option<St
         }
     }
 
-    let Some(row) = without_column.first() else { return Ok(None) };
+    let Some(row) = without_column.first() else { return Ok(Vec::new()) };
     ensure!(without_row.is_empty() || !may_be_latencies(labels), NO_NAMES);
     ensure!(
         !without_column.contains(&String::new()),
@@ -311,14 +357,11 @@ fn check_row_labels(labels: &[String], body: &[Vec<String>]) -> Result<Option<St
     if let Some(column) = without_row.first() {
         bail!(
             "the row `{row}` has no column, and the column `{column}` has no row; next: correct the \
-             misspelled name, or, if both are right, add a row with only the name `{column}`"
+             misspelled name, or, if both are sites, add a row with only the name `{column}`, and a last column with only the \
+             name `{row}`{corner}"
         );
     }
-    Ok(Some(format!(
-        "reading {} without a column as further sites: `{}`; next: delete any that is not a site",
-        plural(without_column.len(), "row"),
-        without_column.join("`, `")
-    )))
+    Ok(without_column)
 }
 
 fn read_matrix(labels: &[String], body: &[Vec<String>]) -> Result<Vec<Measurement>> {
@@ -334,15 +377,6 @@ fn read_matrix(labels: &[String], body: &[Vec<String>]) -> Result<Vec<Measuremen
         }
     }
     Ok(measurements)
-}
-
-/// Returns the index of `label`, which is appended to `labels` if it is new.
-fn find_or_add(labels: &mut Vec<String>, label: &str) -> usize {
-    if let Some(index) = labels.iter().position(|known| known == label) {
-        return index;
-    }
-    labels.push(label.to_owned());
-    labels.len() - 1
 }
 
 /// Returns whether `cell` is neither a latency nor the mark of a missing one.
@@ -365,7 +399,7 @@ mod tests {
     use crate::experiment::topo::import::Sites;
 
     fn read(text: &str, is_one_way: bool) -> Result<Sites> {
-        Ok(super::read(text, is_one_way)?.into_sites(is_one_way))
+        Ok(super::read(text, Options { is_one_way, ..Options::default() })?.into_sites())
     }
 
     #[test]
@@ -389,6 +423,28 @@ mod tests {
             assert_eq!(read(text, true).unwrap().links, [(0, 1, Some(80.0)), (1, 2, Some(50.0))], "{text}");
         }
         assert_eq!(read(",a,b\na,0,8\nb,8,0\n", true).unwrap().links, [(0, 1, Some(8.0))]);
+    }
+
+    #[test]
+    fn one_way_heading_is_obeyed() {
+        for text in ["from,to,one_way_ms\na,b,40", "One-way (ms),a,b\na,0,40", "One way delays\n,a,b\na,0,40"]
+        {
+            assert_eq!(read(text, false).unwrap().links, [(0, 1, Some(40.0))], "{text}");
+        }
+    }
+
+    #[test]
+    fn row_without_a_column_is_a_site_only_on_request() {
+        let rows = "a,0,8\nb,8,0\nc,4,2\n";
+        let labels_with = |sites: [&str; 2]| {
+            let options = Options { sites: &sites.map(String::from), ..Options::default() };
+            super::read(&format!(",a,b\n{rows}Notes,see below"), options).unwrap().labels
+        };
+
+        assert_eq!(labels_with(["a", "b"]), ["a", "b"]);
+        assert_eq!(labels_with(["a", "C"]), ["a", "b", "c"]);
+        let with_column = read(&format!(",a,b,c\n{rows}"), true).unwrap();
+        assert_eq!(with_column.links, [(0, 1, Some(8.0)), (0, 2, Some(4.0)), (1, 2, Some(2.0))]);
     }
 
     #[test]
@@ -444,16 +500,13 @@ mod tests {
         for (text, warning) in [
             (",8,5,3\n8,,2,7\n5,2,,9\n3,7,9,", "numbers such as `8` as the names of sites"),
             ("0.1,8,5\n8,0.1,2\n5,2,0.1", "numbers such as `8` as the names of sites"),
-            ("from,to,one_way_ms\na,b,80", "next: add --one-way"),
             ("from,to,rtt\na,b,80,fiber", "in 1 row, such as `fiber`"),
             ("from,to,rtt\na,b,80\nmeasured in May", "in 1 row, such as `measured in May`"),
             ("a,b,N.A.\nc,d,50", "the first row, `a | b | N.A.`, as a header"),
-            (",a,b\na,0,8\nb,8,0\nc,5,2", "1 row without a column as further sites: `c`"),
-            ("Region,a,b\na,0,8\nb,8,0\nc,5,2", "1 row without a column"),
             (",a,b\na,0,8\na,0,6", "repeated rows, such as the one from `a` to `b`"),
             ("a,b,8\nb,a,8\na,b,6", "repeated rows, such as the one from `a` to `b`"),
-            ("Latencies in May\r\n\r\n;a;b\r\na;0;8,5", "ignoring the title `Latencies in May`"),
-            ("\"May, 2024\",,\nfrom,to,rtt\na,b,8", "ignoring the title `May, 2024`"),
+            ("Latencies in May\r\n\r\n;a;b\r\na;0;8,5", "`Latencies in May` as a title"),
+            ("\"May, 2024\",,\nfrom,to,rtt\na,b,8", "`May, 2024` as a title"),
             ("a,b,timeout\nb,c,50", "the first row, `a | b | timeout`, as a header"),
         ] {
             let sites = read(text, false).unwrap();
@@ -479,7 +532,15 @@ mod tests {
             ("Latencies, AWS, May\nfrom,to,rtt\na,b,8\n", "is a title, delete it"),
             ("from,to,rtt\na,b,slow\n", "got `slow`"),
             ("src,dst,mean,std\na,b,80,2\nb,c,50,1\n", "has 4 columns"),
-            ("src,dst,mean,std\n1,2,80,2\n2,3,50,1\n", "`src`, `dst` and `mean`"),
+            ("src,dst,mean,std\n1,2,80,2\n2,3,50,1\n", "`src`, `dst`, `mean` and `std`"),
+            (
+                "from,tier,to,rtt\na,gold,b,80\n",
+                "`from`, `tier`, `to` and `rtt`; next: keep only the two sites",
+            ),
+            (",a,b\na,0,8\nb,8,0\nAverage,4,4", "the row `Average` has no column, so it may not be a site"),
+            ("Region,a,b\na,0,8\nb,8,0\nc,5,2\nd,1,1", "the rows `c`, `d` have no column"),
+            ("a,b,c,d\na,0,8,1,1\nb\nc\nd\ne,5,2,1,1", "and an empty cell at the start of the first row"),
+            ("One-way delays\nfrom,to,rtt\na,b,80", "but `rtt` names round trips"),
             ("datetime,from,to,latency\n2024-05-01 12:00,a,b,80\n", "`from`, `to` and `latency`"),
             (",a,b\na,0,1,200\n", "the row `a` has more values"),
             (",a,b,a\na,0,1,2\n", "names the site `a` twice"),

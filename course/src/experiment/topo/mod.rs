@@ -1,5 +1,6 @@
 //! `cargo course topo`: generates a network topology as an experiment file, Mininet CLI scripts and diagrams.
 
+mod claims;
 mod commands;
 mod graphml;
 mod heading;
@@ -9,13 +10,14 @@ mod matrix;
 mod middleware;
 mod other_layouts;
 mod python;
+mod ring;
 mod round_trip;
 mod selection;
 mod shape;
 mod sites;
 
 use crate::experiment::nodes;
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use course_run::network::{self, Place, places};
 use course_run::run::MAX_REAL_NODES;
 use course_run::subject::Subject;
@@ -46,7 +48,7 @@ pub struct Args {
     /// such as a Topology Zoo file, or from a CSV matrix of round-trip times in milliseconds
     #[arg(long, visible_alias = "from", value_name = "FILE", conflicts_with_all = ["networks", "lans", "switches", "depth", "fanout"])]
     import: Option<PathBuf>,
-    /// The imported matrix holds one-way delays instead of round-trip times
+    /// The imported matrix holds one-way delays instead of round-trip times [default: only if its heading says so]
     #[arg(long, requires = "import")]
     one_way: bool,
     /// Keep only these sites of the imported matrix or list. The clients are spread over them in this order, and so are
@@ -138,6 +140,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let seed = args.seed.or(experiment.get("seed").and_then(seed_of)).unwrap_or(course_run::run::SEED);
     experiment.insert("seed".into(), seed_value(seed));
     override_roles(args, &mut experiment)?;
+    let old_topology = experiment.get("topology").cloned();
     let Network { topology, mut placement, renamed_hosts } = network(args, workspace, &mut experiment)?;
 
     let folder = std::path::absolute(&args.out)?;
@@ -170,8 +173,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             experiment.insert("placement".into(), pinned(&places).into());
         }
     }
+    let omitted_claims = claims::remove_stale(&mut experiment, old_topology, &placed);
     write_experiment(&file, &experiment)?;
-    write_network(args, graph, &places, &folder)?;
+    let json = graph.to_mininet_json();
+    write_network(args, graph, &json, &places, &folder)?;
 
     // Mininet is started in the workspace root, so paths are relative to it.
     let shown = folder.strip_prefix(&workspace.root).unwrap_or(&folder);
@@ -205,7 +210,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         None => "01".to_owned(),
     };
     if args.import.is_some() {
-        show::out(&round_trip::note(graph)?);
+        show::out(&round_trip::note(graph, &json)?);
     }
     show::out(&summary(
         graph,
@@ -216,6 +221,12 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     ));
     if let Some(given) = &given {
         print_note_on_copied_faults(&experiment, &workspace.shown(given));
+        if !omitted_claims.is_empty() {
+            show::out(&format!(
+                "not copied, because they refer to the old network: {}\n",
+                omitted_claims.join(", ")
+            ));
+        }
         if omits_faults {
             show::out(&format!(
                 "to copy the faults too, add --experiment {}\n",
@@ -245,7 +256,8 @@ fn remove_replaced_conditions(args: &Args, experiment: &mut Table) {
         if args.experiment.is_none() {
             conditions.remove("fifo");
         }
-        if conditions.is_empty() {
+        // An imported network has only the loss that its file states.
+        if conditions.is_empty() || (args.import.is_some() && args.experiment.is_none()) {
             experiment.remove(name);
         }
     }
@@ -296,6 +308,9 @@ fn print_note_on_copied_faults(experiment: &Table, source: &str) {
     if !copied.is_empty() {
         let keys = copied.join("` and `");
         show::out(&format!("copied from {source}, and in force in addition to the links: `{keys}`\n"));
+    }
+    if copied.iter().any(|key| *key != "faults") {
+        show::out("  on Mininet, `network` applies only with the transports udp and datagram\n");
     }
 }
 
@@ -354,18 +369,48 @@ fn list_nodes(
         experiment["roles"][name.as_str()] = value.to_string().into();
         listed = list(experiment);
     }
-    listed
+    listed.map_err(|error| anyhow!(without_position(&error.to_string(), args)))
+}
+
+/// Replaces the position in a parser's `error` about a generated file with the `--role` or the key that it quotes.
+fn without_position(error: &str, args: &Args) -> String {
+    let lines: Vec<&str> = error.lines().collect();
+    let [_position, _gutter, quoted, _marker, message @ ..] = &lines[..] else { return error.to_owned() };
+    let Some((_, setting)) = quoted.split_once(" | ") else { return error.to_owned() };
+    let message = message.join("\n");
+
+    let key = setting.split(" = ").next().unwrap_or_default().trim_matches('"');
+    match args.roles.iter().find(|(name, _)| name == key) {
+        Some((name, _)) => format!("--role {name}: {message}"),
+        None => format!("`{setting}` in the copied experiment: {message}"),
+    }
 }
 
 fn write_experiment(path: &Path, experiment: &Table) -> Result<()> {
     let head =
         "# Written by `cargo course topo`. The topology keys are documented in docs/experiment-files.md";
-    files::write(path, format!("{head}\n\n{}", toml::to_string(experiment)?))
+    let text = format!("{head}\n\n{}", toml::to_string(experiment)?);
+    if text.len() > experiment::MAX_FILE_MIB << 20 {
+        let links = experiment.get("topology").and_then(|topology| topology.get("links")?.as_array());
+        bail!(
+            "the network has {} links, but an experiment holds only {} MiB of them; next: import a smaller one, or \
+             choose some sites of a matrix or a list with --sites NAME,NAME,…",
+            links.map_or(0, Vec::len),
+            experiment::MAX_FILE_MIB
+        );
+    }
+    files::write(path, text)
 }
 
-/// Writes the network into `folder`: as JSON for Mininet, and as DOT and SVG diagrams.
-fn write_network(args: &Args, graph: &Graph, places: &[Place], folder: &Path) -> Result<()> {
-    let mut json = graph.to_mininet_json();
+/// Writes the network into `folder`: its `json` for Mininet, and DOT and SVG diagrams.
+fn write_network(
+    args: &Args,
+    graph: &Graph,
+    json: &serde_json::Value,
+    places: &[Place],
+    folder: &Path,
+) -> Result<()> {
+    let mut json = json.clone();
     if args.controller.is_some()
         && let Some(fields) = json.as_object_mut()
     {
@@ -375,7 +420,13 @@ fn write_network(args: &Args, graph: &Graph, places: &[Place], folder: &Path) ->
     files::write(&folder.join("network.json"), json.to_string())?;
 
     files::write(&folder.join("network.dot"), network::dot(graph, places))?;
-    let diagram = if args.has_sites() { sites::svg(graph, places) } else { network::svg(graph, places) };
+    let diagram = if args.has_sites() {
+        sites::svg(graph, places)
+    } else if graph.has_loops() {
+        ring::svg(graph, places)
+    } else {
+        network::svg(graph, places)
+    };
     files::write(&folder.join("network.svg"), diagram)
 }
 

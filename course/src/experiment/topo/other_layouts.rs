@@ -4,6 +4,9 @@ use super::heading::names_delay;
 use super::matrix::{cell, is_name};
 use crate::spreadsheet;
 
+/// The number of columns that an error names.
+const MAX_LISTED_COLUMNS: usize = 30;
+
 /// Returns a remedy if `text`, which has been refused, starts with a title that has several cells.
 pub fn explain_title(text: &str) -> Option<String> {
     // Each line is split by itself, because a title need not have the table's separator.
@@ -26,15 +29,24 @@ pub fn explain_title(text: &str) -> Option<String> {
 pub fn explain_wide_list(rows: &[Vec<String>]) -> Option<String> {
     let header = &rows[0];
     let body = &rows[1..];
-    if header.len() > 3 && is_list(header, body) {
-        let [from, to, latency] = likely_columns(header, &body[0]).map(|column| cell(header, column));
-        return Some(format!(
-            "this list has {} columns, but must have 3: from, to and latency; next: keep only those, which seem to be \
-             `{from}`, `{to}` and `{latency}`",
-            header.len()
-        ));
+    if header.len() <= 3 || !is_list(header, body) {
+        return None;
     }
-    None
+
+    // A wrong guess would be followed, and would give a network in which a tier or a date is a site.
+    let mut names: Vec<String> =
+        (0..header.len()).map(|column| format!("`{}`", cell(header, column))).collect();
+    let mut last = names.pop()?;
+    if names.len() > MAX_LISTED_COLUMNS {
+        names.truncate(MAX_LISTED_COLUMNS);
+        last = "others".to_owned();
+    }
+    Some(format!(
+        "this list has {} columns, but must have 3; they are {} and {last}; next: keep only the two sites and the \
+         latency, in that order",
+        header.len(),
+        names.join(", ")
+    ))
 }
 
 /// Returns whether the rows differ from those of a matrix, which have a site's name and then only latencies.
@@ -43,20 +55,6 @@ fn is_list(header: &[String], body: &[Vec<String>]) -> bool {
     let has_numbered_sites =
         (0..header.len()).all(|column| is_text(header, column)) && !body.iter().any(|row| is_text(row, 0));
     has_column_of_text || (has_numbered_sites && header.len() != body.len())
-}
-
-/// Guesses the columns of a list that hold the two sites and the latency, from its header and its first row.
-fn likely_columns(header: &[String], row: &[String]) -> [usize; 3] {
-    // A date starts with a digit.
-    let mut names = (0..header.len()).filter(|column| cell(row, *column).starts_with(char::is_alphabetic));
-    let (from, to) = match (names.next(), names.next()) {
-        (Some(from), Some(to)) => (from, to),
-        _ => (0, 1),
-    };
-
-    let mut numbers = (to + 1..header.len()).filter(|column| !is_text(row, *column));
-    let named = (0..header.len()).find(|column| names_delay(&header[*column]));
-    [from, to, named.or(numbers.next()).unwrap_or(header.len() - 1)]
 }
 
 fn is_text(row: &[String], column: usize) -> bool {

@@ -1,14 +1,18 @@
 //! Finds the longest round trip of an imported network, which the timeouts of a protocol must exceed.
 
 use anyhow::Result;
+use serde_json::Value;
 use simnet::delay::format_us;
 use simnet::topology::{Graph, Link};
 use std::collections::BTreeMap;
 
-/// Returns a note on the longest round trip between two hosts, or an empty string if no path has a delay.
-pub fn note(graph: &Graph) -> Result<String> {
+/// Returns a note on the longest round trip between two hosts, or an empty string if no path has a delay. `network` is
+/// the JSON of `graph` for Mininet.
+pub fn note(graph: &Graph, network: &Value) -> Result<String> {
+    // Mininet needs routes only for a network with loops.
+    let routes = network.get("routes").cloned().unwrap_or_else(|| graph.routes_at(None));
     // `routes[host][switch]` is the index of the link on which that switch forwards packets for that host.
-    let routes: Vec<Vec<Option<usize>>> = serde_json::from_value(graph.routes_at(None))?;
+    let routes: Vec<Vec<Option<usize>>> = serde_json::from_value(routes)?;
 
     let mut longest_us = 0;
     let mut pair = String::new();
@@ -35,8 +39,8 @@ pub fn note(graph: &Graph) -> Result<String> {
         return Ok(String::new());
     }
     Ok(format!(
-        "the longest round trip takes {}, between {pair}\n  the lab's timeouts must exceed it; --role sets them, and \
-         docs/roles.md lists them\n",
+        "the longest round trip takes {}, between {pair}\n  the lab's timeouts must exceed it; docs/roles.md \
+         says which are roles, and which are constants\n",
         format_us(longest_us)
     ))
 }

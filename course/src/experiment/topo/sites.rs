@@ -18,7 +18,7 @@ const MAX_SMALL_RING: usize = 12;
 const SITE_SPACING: f64 = 64.0;
 const MIN_RADIUS: f64 = 190.0;
 /// The approximate width of a character, in pixels.
-const CHAR_WIDTH: usize = 8;
+pub const CHAR_WIDTH: usize = 8;
 const CELL_WIDTH: usize = 72;
 const CELL_HEIGHT: usize = 22;
 
@@ -98,7 +98,7 @@ fn sites<'a>(graph: &'a Graph, places: &[Place]) -> Vec<Site<'a>> {
 
 /// A position relative to the center of the ring, in pixels.
 #[derive(Clone, Copy)]
-struct Point {
+pub struct Point {
     x: f64,
     y: f64,
 }
@@ -106,13 +106,14 @@ struct Point {
 impl Point {
     const CENTER: Point = Point { x: 0.0, y: 0.0 };
 
-    fn polar(degrees: f64, distance: f64) -> Point {
+    /// Returns the point at this `distance` from the center, clockwise from the right.
+    pub fn polar(degrees: f64, distance: f64) -> Point {
         let (sine, cosine) = degrees.to_radians().sin_cos();
         Point { x: distance * cosine, y: distance * sine }
     }
 
     /// Returns the point at this `share` of the way to `other`.
-    fn toward(self, other: Point, share: f64) -> Point {
+    pub fn toward(self, other: Point, share: f64) -> Point {
         Point { x: self.x + share * (other.x - self.x), y: self.y + share * (other.y - self.y) }
     }
 }
@@ -206,13 +207,14 @@ fn table(sites: &[Site], connections: &[Connection], margin: usize) -> String {
 }
 
 /// Formats a link's delay, rounded to 0.1 ms unless it is shorter than 1 ms.
-fn delay(link: &Link) -> String {
+pub fn delay(link: &Link) -> String {
     format_us(if link.delay_us < 1_000 { link.delay_us } else { (link.delay_us + 50) / 100 * 100 })
 }
 
-fn document(width: usize, height: usize, body: &str) -> String {
+/// Wraps `body` in an SVG document of this size, in pixels.
+pub fn document(width: usize, height: usize, body: &str) -> String {
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\">\n\
-         <style>{STYLE}</style>\n<text class=\"caption\" x=\"12\" y=\"20\">One-way delays between sites</text>\n{body}</svg>\n"
+         <style>{STYLE}</style>\n<text class=\"caption\" x=\"12\" y=\"20\">One-way delays</text>\n{body}</svg>\n"
     )
 }

@@ -8,7 +8,9 @@ use crate::node::storage::Write;
 use crate::node::{Name, Names, NodeId};
 use serde::Serialize;
 use serde_json::Value;
+use serde_json::ser::{Formatter, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 
 #[cfg(feature = "intercept")]
 pub(crate) use crate::intercept::json::to_value;
@@ -86,6 +88,8 @@ impl<'a> Detail<'a> {
 pub(crate) trait LazyBody {
     fn body(&self) -> Option<Value>;
     fn label(&self, names: &Names) -> Option<String>;
+    /// Estimates the memory that the body will use, in bytes.
+    fn size(&self) -> usize;
 }
 
 impl<F: Fn() -> Option<Value>> LazyBody for F {
@@ -95,6 +99,10 @@ impl<F: Fn() -> Option<Value>> LazyBody for F {
 
     fn label(&self, _names: &Names) -> Option<String> {
         None
+    }
+
+    fn size(&self) -> usize {
+        self().as_ref().map_or(0, size_of_json)
     }
 }
 
@@ -116,6 +124,13 @@ impl<P: Process> LazyBody for Emitted<P> {
         match self {
             Emitted::Message(message) => message.label(names),
             Emitted::Output(output) => P::output_label(output, names),
+        }
+    }
+
+    fn size(&self) -> usize {
+        match self {
+            Emitted::Message(message) => size_of_json(message),
+            Emitted::Output(output) => size_of_json(output),
         }
     }
 }
@@ -180,7 +195,7 @@ impl Recorder {
         }
 
         let clock = node.and_then(|node| self.tick(node, kind, detail.id));
-        // A send also stores a copy of the clock for its delivery. Lazy bodies are not counted.
+        // A send also stores a copy of the clock for its delivery.
         let clocks = if kind == Kind::Send { 2 } else { 1 };
         let size = size_of::<Event>()
             + clocks * clock.as_ref().map_or(0, |clock| size_of_val(&clock[..]))
@@ -211,9 +226,11 @@ impl Recorder {
 
     /// Sets the source of the body and the label of the most recent event.
     pub(crate) fn attach(&mut self, lazy: Box<dyn LazyBody>) {
-        if let Some(newest) = self.lazy_bodies.last_mut() {
-            *newest = Some(lazy);
-        }
+        let (Some(newest), Some(size)) = (self.lazy_bodies.last_mut(), self.sizes.last_mut()) else { return };
+        let body_size = lazy.size();
+        *size += body_size;
+        self.bytes += body_size;
+        *newest = Some(lazy);
     }
 
     /// Advances and returns the vector clock of `node`. A delivery first merges the sender's clock. Network
@@ -251,19 +268,38 @@ impl Recorder {
     }
 }
 
-/// Estimates the memory that a JSON value uses, in bytes.
-fn size_of_json(value: &Value) -> usize {
-    size_of::<Value>()
-        + match value {
-            Value::String(text) => text.len(),
-            Value::Array(values) => values.iter().map(size_of_json).sum(),
-            // Each entry stores its key, a hash and an index.
-            Value::Object(fields) => fields
-                .iter()
-                .map(|(name, value)| 2 * size_of::<String>() + name.len() + size_of_json(value))
-                .sum(),
-            _ => 0,
-        }
+/// Estimates the memory that `value` uses as a JSON [`Value`], in bytes, without building that.
+fn size_of_json<T: Serialize>(value: &T) -> usize {
+    let mut bytes = size_of::<Value>();
+    // A value that cannot be serialized gets no body, so its size does not matter.
+    let _ = value.serialize(&mut Serializer::with_formatter(io::sink(), SizeCounter(&mut bytes)));
+    bytes
+}
+
+/// Adds up the memory of the elements, entries and strings that a serializer writes.
+struct SizeCounter<'a>(&'a mut usize);
+
+impl Formatter for SizeCounter<'_> {
+    fn begin_array_value<W: ?Sized + io::Write>(&mut self, _: &mut W, _first: bool) -> io::Result<()> {
+        *self.0 += size_of::<Value>();
+        Ok(())
+    }
+
+    fn begin_object_key<W: ?Sized + io::Write>(&mut self, _: &mut W, _first: bool) -> io::Result<()> {
+        // Each entry stores its key, a hash, an index and its value.
+        *self.0 += 2 * size_of::<String>() + size_of::<Value>();
+        Ok(())
+    }
+
+    fn write_string_fragment<W: ?Sized + io::Write>(&mut self, _: &mut W, text: &str) -> io::Result<()> {
+        *self.0 += text.len();
+        Ok(())
+    }
+
+    /// Skips the formatting of bytes, of which IDs and payloads consist.
+    fn write_u8<W: ?Sized + io::Write>(&mut self, _: &mut W, _byte: u8) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Serializes a message to JSON, omitting the enum tag if it equals `name`.
@@ -303,5 +339,20 @@ mod tests {
         assert_eq!(recorder.discarded + events.len() as u64, 1_001);
         assert_eq!((events[0].seq, events.last().map(|event| event.kind)), (0, Some(Kind::Deliver)));
         assert!(recorder.sent.len() < 50);
+    }
+
+    #[test]
+    fn lazy_bodies_count_toward_the_limit() {
+        const MAX_BYTES: usize = 1_000_000;
+        const ELEMENTS: usize = 1_000;
+        let mut recorder = Recorder::new(&["a".into()]).with_limits(usize::MAX, MAX_BYTES);
+
+        for at_us in 0..500 {
+            recorder.event(at_us, Kind::Output, Some(NodeId(0)), Detail::default());
+            recorder.set_lazy_body(|| Some(vec![7; ELEMENTS].into()));
+        }
+
+        let bytes = recorder.to_events().len() * ELEMENTS * size_of::<Value>();
+        assert!((MAX_BYTES / 3..MAX_BYTES * 11 / 10).contains(&bytes), "the bodies take {bytes} bytes");
     }
 }

@@ -91,6 +91,13 @@ pub fn open(path: impl AsRef<Path>) -> Result<Box<dyn BufRead>, TextError> {
     opened.map_err(|why| TextError { path: path.to_path_buf(), why })
 }
 
+/// Like [`open`], for a file of records such as a trace. Reading fails at a line of over [`MAX_FILE_BYTES`], so that a
+/// file of another kind is not loaded as one line.
+#[doc(hidden)]
+pub fn open_records(path: impl AsRef<Path>) -> Result<Box<dyn BufRead>, TextError> {
+    Ok(Box::new(BufReader::new(LineLimit { from: open(path)?, line_bytes: 0 })))
+}
+
 /// Like [`open`], but decodes any reader.
 ///
 /// # Errors
@@ -263,6 +270,31 @@ impl<R: Read> Read for Utf16<R> {
     }
 }
 
+/// A reader that fails once a line is longer than [`MAX_FILE_BYTES`].
+struct LineLimit<R> {
+    from: R,
+    /// The number of bytes since the last line ending.
+    line_bytes: u64,
+}
+
+impl<R: Read> Read for LineLimit<R> {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        let length = self.from.read(to)?;
+        match to[..length].iter().rev().position(|byte| *byte == b'\n') {
+            Some(after_ending) => self.line_bytes = after_ending as u64,
+            None => self.line_bytes += length as u64,
+        }
+        if self.line_bytes > MAX_FILE_BYTES {
+            let why = format!(
+                "a line is longer than the limit of {} MiB; next: check that this is the right file",
+                MAX_FILE_BYTES >> 20
+            );
+            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+        }
+        Ok(length)
+    }
+}
+
 /// A reader that converts classic Mac OS line endings (`\r`) to `\n`.
 struct CrToLf<R>(R);
 
@@ -310,6 +342,15 @@ mod tests {
         ] {
             assert_eq!(read_bytes(&bytes).unwrap(), TEXT, "{how}");
         }
+    }
+
+    #[test]
+    fn endless_line_is_refused() {
+        let mut reader =
+            BufReader::new(LineLimit { from: b"first\n".chain(io::repeat(b'x')), line_bytes: 0 }).lines();
+
+        assert_eq!(reader.next().unwrap().unwrap(), "first");
+        assert!(reader.next().unwrap().unwrap_err().to_string().contains("longer than the limit of 64 MiB"));
     }
 
     /// A pipe that delivers `.0` in reads of at most `.1` bytes, and whose writer then stays silent.

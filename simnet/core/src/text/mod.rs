@@ -22,6 +22,8 @@ mod terminal;
 pub(crate) mod write;
 
 pub use crate::deprecated::text::*;
+#[doc(hidden)]
+pub use file::open_records;
 pub use file::{MAX_FILE_BYTES, NotText, TextError, decode, open, read, stdin_lines};
 pub use plural::plural;
 pub use shell::quoted;

@@ -346,6 +346,20 @@ impl Graph {
         Ok(())
     }
 
+    /// Returns the graph that has only the `links` with these indices, and their ends. They must be connected. The
+    /// subnets stay whole, so that no address changes.
+    pub(super) fn with_only(&self, links: &BTreeSet<usize>) -> Graph {
+        let mut part = self.clone();
+        part.links = links.iter().map(|link| self.links[*link].clone()).collect();
+        let mut ends = BTreeSet::new();
+        ends.extend(links.iter().flat_map(|link| &self.links[*link].ends));
+        for names in [&mut part.hosts, &mut part.switches, &mut part.routers] {
+            names.retain(|name| ends.contains(name));
+        }
+        part.build_tree().expect("the links are connected");
+        part
+    }
+
     /// Returns the IP address of `host`, or `None` if there is no such host.
     pub fn address(&self, host: &str) -> Option<Ipv4Addr> {
         let mut members = self.subnets.iter().flat_map(|subnet| &subnet.members);

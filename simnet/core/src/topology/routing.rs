@@ -7,7 +7,7 @@ use super::Graph;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeSet, BinaryHeap};
 
 /// What a shortest path minimizes. The other quantity breaks ties.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +68,45 @@ impl Graph {
             vertex = self.vertices[link][1 - enters];
         }
         path
+    }
+
+    /// Returns the part of the network that packets between `ends` can use: the routes while all links are up, and
+    /// those after each cut and recovery. `ends` names hosts, routers or switches, and at least one host.
+    ///
+    /// The routes between the ends are the same in the part, because it keeps the order of the links, which breaks ties.
+    #[doc(hidden)]
+    pub fn used_by(&self, ends: &BTreeSet<&str>) -> Graph {
+        let names = self.hosts.iter().chain(&self.switches).chain(&self.routers);
+        let ends: Vec<usize> =
+            names.enumerate().filter(|(_, name)| ends.contains(&***name)).map(|(vertex, _)| vertex).collect();
+
+        let mut used = BTreeSet::new();
+        // A host needs its link even if there is no other end.
+        for host in ends.iter().filter(|end| **end < self.hosts.len()) {
+            used.extend(self.neighbors[*host].iter().map(|(link, _)| *link));
+        }
+        // In a tree, the paths to one end include those between all others.
+        let targets = if self.has_loops() { &ends[..] } else { &ends[..1] };
+        for down in self.outages() {
+            for &to in targets {
+                let first = self.first_links(to, &down);
+                for &from in &ends {
+                    used.extend(self.follow(from, &first).into_iter().map(|(link, _)| link));
+                }
+            }
+        }
+        self.with_only(&used)
+    }
+
+    /// Returns each set of links that are down together at some time, and the empty set.
+    fn outages(&self) -> BTreeSet<Vec<usize>> {
+        let mut outages = BTreeSet::new();
+        outages.insert(Vec::new());
+        for &(from_us, until_us) in self.links.iter().flat_map(|link| &link.down_us) {
+            outages.insert(self.links_down_at(from_us));
+            outages.extend(until_us.map(|until_us| self.links_down_at(until_us)));
+        }
+        outages
     }
 
     /// Returns the forwarding tables at `at_us`: for each host, the link on which each switch forwards its packets.

@@ -49,9 +49,28 @@ struct Element<'a> {
     missing_at: BTreeSet<&'a str>,
 }
 
-impl Element<'_> {
+impl<'a> Element<'a> {
     fn known_since(&self) -> Option<Moment> {
         self.witness.map(|witness| witness.completed)
+    }
+
+    /// Records that `read` has returned the value.
+    fn observe_present(&mut self, read: &'a Operation) {
+        if self.known_since().is_none_or(|since| read.completed < since) {
+            self.witness = Some(read);
+        }
+    }
+
+    /// Records that `read` lacks the value.
+    fn observe_absent(&mut self, read: &'a Operation) {
+        if let Some(since) = self.known_since()
+            && since < read.invoked
+        {
+            self.stale_for = read.invoked.at - since.at;
+            if read.is_final {
+                self.missing_at.insert(&read.node);
+            }
+        }
     }
 }
 
@@ -80,8 +99,8 @@ pub(super) fn check(
         if let Some(pair) = values.windows(2).find(|pair| pair[0] == pair[1]) {
             duplicate.get_or_insert_with(|| format!("a read returned {} more than once: {read}", pair[0]));
         }
-        observe_present(&mut elements, read, &values)?;
-        observe_absent(&mut elements, read, &values);
+        values.dedup();
+        observe(&mut elements, read, &values)?;
     }
     if let Some(warning) = duplicate {
         stats.warnings.push(warning);
@@ -99,45 +118,22 @@ pub(super) fn check(
     Ok(None)
 }
 
-/// Records that `read` has returned `values`.
-fn observe_present<'a>(
-    elements: &mut Elements<'a>,
-    read: &'a Operation,
-    values: &[i64],
-) -> Result<(), Violation> {
-    for value in values {
-        match elements.get_mut(value) {
-            Some(element) if element.add.invoked < read.completed => {
-                if element.known_since().is_none_or(|since| read.completed < since) {
-                    element.witness = Some(read);
-                }
-            }
-            _ => {
-                let expected = format!("no {value}, because no client had sent it, or its request failed");
-                return Err(Violation::new(
-                    "reads return only values that were added",
-                    expected,
-                    read.to_string(),
-                ));
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Records the known values that `read` lacks. `values` must be sorted.
-fn observe_absent<'a>(elements: &mut Elements<'a>, read: &'a Operation, values: &[i64]) {
+/// Records that `read` has returned `values`, which must be sorted and distinct, and no others.
+fn observe<'a>(elements: &mut Elements<'a>, read: &'a Operation, values: &[i64]) -> Result<(), Violation> {
+    // Both are sorted, so one pass over them suffices. It gets stuck at a value that was not added in time.
+    let mut matched = 0;
     for (value, element) in elements {
-        if let Some(since) = element.known_since()
-            && since < read.invoked
-            && values.binary_search(value).is_err()
-        {
-            element.stale_for = read.invoked.at - since.at;
-            if read.is_final {
-                element.missing_at.insert(&read.node);
-            }
+        if values.get(matched) == Some(value) && element.add.invoked < read.completed {
+            matched += 1;
+            element.observe_present(read);
+        } else {
+            element.observe_absent(read);
         }
     }
+
+    let Some(invented) = values.get(matched) else { return Ok(()) };
+    let expected = format!("no {invented}, because no client had sent it, or its request failed");
+    Err(Violation::new("reads return only values that were added", expected, read.to_string()))
 }
 
 fn check_nothing_is_lost(elements: &Elements<'_>) -> Result<(), Violation> {

@@ -133,16 +133,18 @@ impl<S: Setup> Typed<S> {
         }
     }
 
-    /// Returns the lab's own results: those of its outputs and nodes, and then those of its messages.
-    fn outcome<'a>(
+    /// Returns the verdict on a run, and the lab's own results: those of its outputs and nodes, and then those of its
+    /// messages.
+    fn evaluate<'a>(
         &self,
+        longest: Option<Duration>,
         outputs: &Outputs<S>,
         process: &dyn Fn(NodeId) -> Option<&'a S::Node>,
         tally: &Tally,
-    ) -> Map<String, Value> {
-        let mut outcome = self.0.outcome(outputs, process);
+    ) -> (Judgement, Map<String, Value>) {
+        let (judgement, mut outcome) = self.0.judge_with_outcome(longest, outputs, process);
         outcome.extend(self.0.message_outcome(tally));
-        outcome
+        (judgement, outcome)
     }
 }
 
@@ -242,7 +244,9 @@ impl<S: Setup> ErasedSetup for Typed<S> {
             &leader,
             notes,
         );
-        sim.conclude(self.0.judge_with_delay(*longest, sim.outputs()));
+        let (judged, outcome) =
+            self.evaluate(*longest, sim.outputs(), &|node| sim.process(node), sim.tally());
+        sim.conclude(judged);
         let cuts = match placed {
             Some(placed) => placed.check_cuts_took_effect(sim.now(), sim.tally()),
             None => Judgement::Held,
@@ -270,7 +274,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         let ending = RunSummary {
             done,
             caveats: caveats(&recording, &locations.names, self.0.requested_cadence()),
-            outcome: self.outcome(sim.outputs(), &|node| sim.process(node), sim.tally()),
+            outcome,
             times: conditions.times(&recording),
             log: recording.log,
             waits: sim.waits(),
@@ -325,15 +329,20 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         let end_us = trace.events.last().map_or(0, |event| event.at);
         let recording = recorder.finish(faults::recorded_spans(trace), end_us);
         let done = self.0.is_done(&progress) || self.0.is_enough(&progress);
+        let (judged, outcome) = self.evaluate(
+            conditions.longest,
+            node_outputs,
+            &|node| replay.process(node),
+            &replay.replayed.tally,
+        );
         let ending = RunSummary {
             done,
             caveats: caveats(&recording, &conditions.locations.names, self.0.requested_cadence()),
-            outcome: self.outcome(node_outputs, &|node| replay.process(node), &replay.replayed.tally),
+            outcome,
             times: conditions.times(&recording),
             log: recording.log,
             waits: replay.waits(),
         };
-        let judged = self.0.judge_with_delay(conditions.longest, node_outputs);
         Ok((replay.into_replayed(), rules.weaken(judged), ending))
     }
 

@@ -7,6 +7,11 @@ use simnet_core::WorldKind;
 use std::path::Path;
 
 const DELAY_ADVICE: &str = "; next: use topology.delay instead";
+/// The keys that only a world with links applies.
+pub(super) const LINK_KEYS: [&str; 2] = ["topology", "placement"];
+/// The keys that only a simulated network applies.
+pub(super) const SIMULATED_NETWORK_KEYS: [&str; 4] =
+    ["network.delay", "network.fifo", "network.straggler_delay", "network.straggle_by"];
 
 /// The keys that an experiment file sets.
 pub(crate) struct Keys(Map<String, Value>);
@@ -28,9 +33,10 @@ impl Keys {
         }
 
         notes.extend(self.note_on_links(world));
-        let simulated = ["network.delay", "network.fifo", "network.straggler_delay", "network.straggle_by"];
         let advice = if world.has_links() && self.has("network.delay") { DELAY_ADVICE } else { "" };
-        notes.extend(self.note(&simulated, &format!("the {world} world uses a real network{advice}")));
+        notes.extend(
+            self.note(&SIMULATED_NETWORK_KEYS, &format!("the {world} world uses a real network{advice}")),
+        );
         notes.extend(self.note(&["sync"], &format!("the {world} world uses real disks")));
         notes
     }
@@ -41,7 +47,7 @@ impl Keys {
             return None;
         }
         let reason = format!("the {world} world does not emulate links; next: pass --on mininet");
-        self.note(&["topology", "placement"], &reason)
+        self.note(&LINK_KEYS, &reason)
     }
 
     /// Returns a note that names those of `keys` that the file sets, if it sets any.

@@ -9,6 +9,8 @@ pub(crate) mod ignored_keys;
 pub mod links;
 pub mod measure;
 pub(crate) mod node_list;
+#[doc(hidden)]
+pub mod support;
 pub(crate) mod sync;
 
 use anyhow::{Context, anyhow, bail};
@@ -29,7 +31,10 @@ use std::sync::{Mutex, PoisonError};
 use sync::{MEASURED, measured_sync};
 
 /// The maximum size of an experiment file or a system file. That suffices for about 50,000 links.
-const MAX_FILE_MIB: usize = 4;
+#[doc(hidden)]
+pub const MAX_FILE_MIB: usize = 4;
+/// The maximum length of a line of a parser's error, in characters.
+const MAX_ERROR_CHARS: usize = 1_000;
 /// The maximum number of messages that the `replay` faults of an experiment redeliver together.
 const MAX_REPLAYED: u64 = 100_000;
 
@@ -273,7 +278,21 @@ pub fn read<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
     } else {
         toml::from_str(&text).map_err(|error| error.to_string())
     };
-    parsed.map_err(|error| anyhow!("{name}: {}", bare_numbers::explain(error.trim_end(), &text)))
+    parsed.map_err(|error| anyhow!("{name}: {}", explain(&error, &text)))
+}
+
+/// Rewrites a parser's `error` about the file `text` for its author. The error may quote a line or a value of any length.
+pub(super) fn explain(error: &str, text: &str) -> String {
+    let mut lines = Vec::new();
+    for line in bare_numbers::explain(error.trim_end(), text).lines() {
+        let is_excerpt = line.trim_start_matches(|c: char| c == ' ' || c.is_ascii_digit()).starts_with('|');
+        if line.chars().count() <= MAX_ERROR_CHARS {
+            lines.push(line.to_string());
+        } else if !is_excerpt {
+            lines.push(text::truncate(line, MAX_ERROR_CHARS));
+        }
+    }
+    lines.join("\n")
 }
 
 /// Returns the [user's original file](USERS_FILE) if it is known and can be read again, and otherwise `path`.
@@ -360,6 +379,18 @@ mod tests {
         assert_eq!(parse("[weather]\nloss = \"10%\"\n").unwrap().weather, network);
         let error = parse("[network]\n[weather]\n").unwrap_err().to_string();
         assert!(error.contains("two names for the same table"), "{error}");
+    }
+
+    #[test]
+    fn error_in_a_long_line_is_short() {
+        for text in [format!("roles = {}", "[".repeat(100_000)), format!("limit = '{}'", "x".repeat(100_000))]
+        {
+            let error = toml::from_str::<File<IgnoredAny>>(&text).unwrap_err().to_string();
+
+            let explained = explain(&error, &text);
+
+            assert!(explained.contains("line 1") && explained.len() < 2 * MAX_ERROR_CHARS, "{explained}");
+        }
     }
 
     #[test]

@@ -249,6 +249,18 @@ pub trait Setup:
         process: &dyn Fn(NodeId) -> Option<&'a Self::Node>,
     ) -> Map<String, Value>;
 
+    /// Returns both the [verdict](Self::judge_with_delay) and the [outcome](Self::outcome) of an experiment's run. A lab
+    /// overrides this if one expensive checker computes both.
+    #[doc(hidden)]
+    fn judge_with_outcome<'a>(
+        &self,
+        longest: Option<Duration>,
+        outputs: &Outputs<Self>,
+        process: &dyn Fn(NodeId) -> Option<&'a Self::Node>,
+    ) -> (Judgement, Map<String, Value>) {
+        (self.judge_with_delay(longest, outputs), self.outcome(outputs, process))
+    }
+
     /// Returns further entries of the [outcome](Self::outcome), which depend on the messages that were sent.
     fn message_outcome(&self, tally: &Tally) -> Map<String, Value> {
         let _ = tally;

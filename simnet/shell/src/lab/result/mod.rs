@@ -1,6 +1,7 @@
 //! Human-readable output of a run: result tables, the space-time diagram, and commands that show more.
 
 pub mod outcome;
+pub mod skim;
 pub mod table;
 pub mod terminal;
 pub mod timeline;
@@ -12,7 +13,7 @@ use serde_json::Value;
 use simnet_core::WorldKind;
 use simnet_core::delay::format_us;
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED};
-use simnet_core::text::{plural, sanitize};
+use simnet_core::text::{plural, sanitize, truncate};
 use simnet_core::topology::{CUT, LOST_ON_LINK};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -111,6 +112,9 @@ fn conclusion(outcome: &Outcome, status: u8) -> String {
     text
 }
 
+/// The maximum length of a line of a lab's result, which may list all requests. The JSON report has the whole text.
+const MAX_FACT_CHARS: usize = 2_000;
+
 /// Formats the lab's own results, followed by the facts that every run has.
 fn facts_table(outcome: &Outcome, verdict: &str) -> String {
     let mut facts = table::plain();
@@ -126,7 +130,9 @@ fn facts_table(outcome: &Outcome, verdict: &str) -> String {
         } else if let Some((name, time)) = format_time(key, value) {
             facts.add_row([name.replace('_', " "), time]);
         } else {
-            facts.add_row([key.replace('_', " "), sanitize(&format_value(value)).into_owned()]);
+            let text = format_value(value);
+            let lines: Vec<String> = text.lines().map(|line| truncate(line, MAX_FACT_CHARS)).collect();
+            facts.add_row([key.replace('_', " "), lines.join("\n")]);
         }
     }
     if let Some(throughput) = outcome.times.throughput

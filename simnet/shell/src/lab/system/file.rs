@@ -1,7 +1,7 @@
 //! Reads a system file, and applies an experiment's `[roles]` to it.
 
 use crate::lab::execution::worlds::MAX_PROCESSES;
-use crate::lab::experiment::{self, bare_numbers, shown};
+use crate::lab::experiment::{self, shown};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -79,9 +79,8 @@ impl System {
         } else if text.lines().any(|line| line.trim_start().starts_with("[nodes]")) {
             bail!("{name}: {SINGLE_BRACKETS}");
         }
-        let file: File = toml::from_str(&text).map_err(|error| {
-            anyhow!("{name}: {}", bare_numbers::explain(error.to_string().trim_end(), &text))
-        })?;
+        let file: File = toml::from_str(&text)
+            .map_err(|error| anyhow!("{name}: {}", experiment::explain(&error.to_string(), &text)))?;
         let final_wait = file.final_wait.unwrap_or(FINAL_WAIT);
         let mut system = System { final_wait, roles: file.roles, entries: file.nodes, nodes: Vec::new() };
         system.check().context(name.clone())?;

@@ -44,9 +44,7 @@ pub(super) fn choose(
         return means;
     }
 
-    if let Fault::Crash { disk, .. } = scheduled.fault
-        && !matches!(disk, DiskOutcome::Keep | DiskOutcome::LoseUnsynced)
-    {
+    if damages_disk(&scheduled.fault) {
         notes.add(format!(
             "ignoring faults[{entry}].disk, because a crash in the {world} world leaves the node's files intact"
         ));
@@ -64,6 +62,28 @@ pub(super) fn choose(
         Some(transport) => note_retransmission(planned, means, transport, notes),
     }
     means
+}
+
+/// Returns whether `fault` is a crash that does more to the node's files than a real world's crash.
+pub(crate) fn damages_disk(fault: &Fault) -> bool {
+    matches!(fault, Fault::Crash { disk, .. } if !matches!(disk, DiskOutcome::Keep | DiskOutcome::LoseUnsynced))
+}
+
+/// Returns whether a run skips the fault.
+#[cfg(feature = "lab")]
+pub(crate) fn is_skipped(scheduled: &Scheduled, world: &dyn World, transport: Option<TransportKind>) -> bool {
+    means_for(scheduled, world, transport) == Means::Unsupported
+}
+
+/// Returns whether the fault's key `late`, and not the transport, decides what is delivered after the fault.
+#[cfg(feature = "lab")]
+pub(crate) fn follows_late(
+    scheduled: &Scheduled,
+    world: &dyn World,
+    transport: Option<TransportKind>,
+) -> bool {
+    let shuffled = Scheduled { late: Late::Shuffled, ..scheduled.clone() };
+    honors_late(&shuffled, means_for(&shuffled, world, transport), transport)
 }
 
 fn means_for(scheduled: &Scheduled, world: &dyn World, transport: Option<TransportKind>) -> Means {

@@ -6,17 +6,19 @@
 //! same program with the same arguments inside them. There, `enter` returns the [`Mininet`] world, and the
 //! run continues as in any other world. The namespaces disappear with their first process, so nothing
 //! survives a killed driver.
+//!
+//! Each emulated link costs several processes, so the script gets only the part of the network that the run can use.
 
 use super::injection_method::is_cut;
 use super::world::{Change, Cuts, Host, PacketLoss, Run, World};
 use crate::local::process::child::Signals;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use simnet_core::WorldKind;
 use simnet_core::fault::Fault;
 use simnet_core::nearest::hint;
-use simnet_core::topology::{CUT, LinkCount, Placed};
-use std::collections::BTreeMap;
+use simnet_core::topology::{CUT, Graph, LinkCount, Placed};
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
@@ -54,8 +56,10 @@ pub struct Mininet {
     driver: Option<BufReader<UnixStream>>,
     /// The address of each node.
     addresses: Vec<IpAddr>,
-    changes: Vec<(Change, Value)>,
+    /// Each change with its request for `run.py`, which is `None` for a link that is not built.
+    changes: Vec<(Change, Option<Value>)>,
     has_multicast: bool,
+    /// The counters of all links. Those of a link that is not built stay 0.
     link_counts: BTreeMap<String, LinkCount>,
     notes: Vec<String>,
 }
@@ -72,17 +76,6 @@ pub fn enter(placed: &Placed) -> io::Result<Entered> {
 
 /// Like [`enter`], but the network also runs `commands`, each of which is a host's name and a shell command.
 pub(crate) fn enter_with_commands(placed: &Placed, commands: &[String]) -> io::Result<Entered> {
-    if let Some(socket) = env::var_os(SOCKET) {
-        return Ok(Entered::Inside(Mininet {
-            socket: socket.into(),
-            driver: None,
-            addresses: Vec::new(),
-            changes: changes(placed),
-            has_multicast: placed.graph().multicast,
-            link_counts: BTreeMap::new(),
-            notes: Vec::new(),
-        }));
-    }
     let hosts = placed.graph().hosts.len().max(placed.nodes().count());
     if hosts > MAX_HOSTS {
         let why = format!(
@@ -90,8 +83,20 @@ pub(crate) fn enter_with_commands(placed: &Placed, commands: &[String]) -> io::R
         );
         return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
     }
-    let network =
-        network(placed, commands).map_err(|why| io::Error::new(io::ErrorKind::InvalidInput, why))?;
+    let commands =
+        host_commands(placed, commands).map_err(|why| io::Error::new(io::ErrorKind::InvalidInput, why))?;
+    let built = used_part(placed, &commands);
+    if let Some(socket) = env::var_os(SOCKET) {
+        return Ok(Entered::Inside(Mininet {
+            socket: socket.into(),
+            changes: changes(placed.graph(), &built),
+            has_multicast: built.multicast,
+            link_counts: zero_counts(placed.graph()),
+            ..Mininet::unopened()
+        }));
+    }
+
+    let network = network(placed, &built, &commands);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(outside(&network)).map(Entered::Ended)
 }
@@ -154,8 +159,15 @@ fn code(status: ExitStatus) -> u8 {
     u8::try_from(code).unwrap_or(1)
 }
 
-/// Builds the input for `run.py`: the topology, the host of each node, and the `commands` of `--exec`.
-fn network(placed: &Placed, commands: &[String]) -> Result<Value, String> {
+/// A command of `--exec`.
+#[derive(Debug, Serialize)]
+struct HostCommand<'a> {
+    host: &'a str,
+    command: &'a str,
+}
+
+/// Parses the values of `--exec`.
+fn host_commands<'a>(placed: &Placed, commands: &'a [String]) -> Result<Vec<HostCommand<'a>>, String> {
     let graph = placed.graph();
     let mut host_commands = Vec::new();
     for line in commands {
@@ -175,27 +187,69 @@ fn network(placed: &Placed, commands: &[String]) -> Result<Value, String> {
             };
             return Err(format!("--exec must start with a host ({}), got `{host}`{hint}", known.join(" ")));
         }
-        host_commands.push(json!({ "host": host, "command": command }));
+        host_commands.push(HostCommand { host, command });
     }
-
-    let mut network = graph.to_mininet_json();
-    network["nodes"] = placed.nodes().map(|(_, host)| &**host).collect();
-    network["commands"] = host_commands.into();
-    Ok(network)
+    Ok(host_commands)
 }
 
-/// Returns the scheduled link failures and recoveries, each with its request for `run.py`.
-fn changes(placed: &Placed) -> Vec<(Change, Value)> {
+/// Returns the part of the network that connects the hosts of the nodes, of the flows and of the `commands`, and the
+/// hosts whose names or addresses are in those commands.
+fn used_part(placed: &Placed, commands: &[HostCommand<'_>]) -> Graph {
+    let graph = placed.graph();
+    let mut ends: BTreeSet<&str> = placed.nodes().map(|(_, host)| &**host).collect();
+    for flow in &graph.traffic {
+        ends.extend([&*flow.from, &*flow.to]);
+    }
+
+    for HostCommand { host, command } in commands {
+        ends.insert(host);
+        ends.extend(command.split_whitespace());
+        let numbers: Vec<&str> = command.split(|c: char| !c.is_ascii_digit() && c != '.').collect();
+        for subnet in &graph.subnets {
+            for (member, address) in &subnet.members {
+                if numbers.contains(&&*address.to_string()) {
+                    // The switch selects the link that has this address, of which a router has several.
+                    ends.extend([&**member, &*subnet.switches[0]]);
+                }
+            }
+        }
+    }
+    graph.used_by(&ends)
+}
+
+/// Builds the input for `run.py`: the `built` part of the topology, the host of each node, and the `commands`.
+fn network(placed: &Placed, built: &Graph, commands: &[HostCommand<'_>]) -> Value {
+    let mut network = built.to_mininet_json();
+    // A name such as `_h7` has the position of its host in the whole topology.
+    network["names"] = built.hosts.iter().map(|host| placed.graph().mininet_name(host)).collect();
+    network["nodes"] = placed.nodes().map(|(_, host)| &**host).collect();
+    network["commands"] = json!(commands);
+    network
+}
+
+/// Returns the counters of `graph` before any traffic.
+fn zero_counts(graph: &Graph) -> BTreeMap<String, LinkCount> {
+    let mut counts = BTreeMap::new();
+    for [first, second] in graph.links.iter().map(|link| &link.ends) {
+        counts.insert(format!("{first}>{second}"), LinkCount::default());
+        counts.insert(format!("{second}>{first}"), LinkCount::default());
+    }
+    counts
+}
+
+/// Returns the scheduled link failures and recoveries of `graph`. Those of its `built` part have a request for `run.py`.
+fn changes(graph: &Graph, built: &Graph) -> Vec<(Change, Option<Value>)> {
     let mut changes = Vec::new();
-    for link in &placed.graph().links {
+    for link in graph.links.iter().filter(|link| !link.down_us.is_empty()) {
+        let is_built = built.links.contains(link);
         let name = link.name();
         let mut add = |at_us: u64, heals: bool| {
             let state = if heals { "up" } else { "down" };
             let described = format!("link {name} {state}");
             let change = Change { at: Duration::from_micros(at_us), heals, kind: CUT, described };
-            let graph = placed.graph();
-            let routes = if graph.has_loops() { Some(graph.routes_at(Some(at_us))) } else { None };
-            changes.push((change, json!({ state: name, "routes": routes })));
+            let routes = if built.has_loops() { Some(built.routes_at(Some(at_us))) } else { None };
+            let request = if is_built { Some(json!({ state: name, "routes": routes })) } else { None };
+            changes.push((change, request));
         };
         for (from_us, until_us) in merge_intervals(&link.down_us) {
             add(from_us, false);
@@ -241,6 +295,19 @@ struct Reply {
 }
 
 impl Mininet {
+    /// Returns a world without a network, which can only say what it supports.
+    pub(crate) fn unopened() -> Self {
+        Mininet {
+            socket: PathBuf::new(),
+            driver: None,
+            addresses: Vec::new(),
+            changes: Vec::new(),
+            has_multicast: false,
+            link_counts: BTreeMap::new(),
+            notes: Vec::new(),
+        }
+    }
+
     /// Sends a request to `run.py`, and waits until it has been applied.
     fn send_request(&mut self, request: &Value) -> io::Result<Reply> {
         let driver = self.driver.as_mut().ok_or(io::ErrorKind::NotConnected)?;
@@ -330,14 +397,15 @@ impl World for Mininet {
     }
 
     fn change(&mut self, index: usize) -> io::Result<()> {
-        let request = self.changes[index].1.clone();
+        let Some(request) = self.changes[index].1.clone() else { return Ok(()) };
         self.send_request(&request).map(drop)
     }
 
     /// Reads the link counters and the notes, and closes the control socket. `run.py` removes the network when this program exits.
     fn close(&mut self) -> io::Result<()> {
         if self.driver.is_some() {
-            self.link_counts = self.send_request(&json!({ "counters": true }))?.counters;
+            let counters = self.send_request(&json!({ "counters": true }))?.counters;
+            self.link_counts.extend(counters);
             self.notes = self.send_request(&json!({ "notes": true }))?.notes;
         }
         self.driver = None;
@@ -369,7 +437,7 @@ mod tests {
             .with_cut("s2-s1", ms(10), ms(20))
             .with_cut("s1-s2", ms(20), ms(20));
         let placed = topology.place(&Placement::default(), &names, 1).unwrap();
-        let changes: Vec<(u128, String)> = changes(&placed)
+        let changes: Vec<(u128, String)> = changes(placed.graph(), placed.graph())
             .iter()
             .map(|(change, _)| (change.at.as_millis(), change.described.clone()))
             .collect();
@@ -382,14 +450,52 @@ mod tests {
     fn script_input_lists_the_links_and_the_host_of_each_node() {
         let names = ["a", "b", "c"].map(Name::from);
         let placed = Topology::single(2).place(&Placement::default(), &names, 1).unwrap();
-        let refusal = |line: &str| network(&placed, &[line.to_string()]).unwrap_err();
+        let refusal = |line: &str| host_commands(&placed, &[line.to_string()]).unwrap_err();
         assert!(refusal("h3 ping h1").starts_with("--exec must start with a host (h1 h2), got `h3`"));
         assert!(refusal("h1").starts_with("--exec must be a host and a command"));
 
-        let network = network(&placed, &["h2 ping h1".to_string()]).unwrap();
+        let network = network(&placed, placed.graph(), &[HostCommand { host: "h2", command: "ping h1" }]);
         assert_eq!(network["commands"], json!([{ "host": "h2", "command": "ping h1" }]));
         assert_eq!(network["nodes"], json!(["h1", "h2", "h1"]));
         assert_eq!(network["switches"], json!(["s1"]));
         assert_eq!(network["links"][0]["ends"], json!(["h1", "s1"]));
+    }
+
+    /// Returns the links that are built for the nodes `a` and `b`, on four sites that all have links to each other.
+    /// The shortest detour between their sites leads over that of `c`. `more` has further keys of the topology.
+    fn built_links(more: &str, commands: &[&str]) -> String {
+        let links = "{ link = 'a-s1' }, { link = 'b-s2' }, { link = 'c-s3' }, { link = 'd-s4' }, { link = 's1-s2' }, \
+                     { link = 's1-s3' }, { link = 's2-s3' }, { link = 's3-s4' }, \
+                     { link = 's1-s4', delay = '1ms' }, { link = 's2-s4', delay = '1ms' }";
+        let topology = format!("kind = 'custom'\nrouting = 'hops'\nlinks = [{links}]\n{more}");
+        let topology: Topology = toml::from_str(&topology).unwrap();
+        let placed = topology.place(&Placement::default(), &["a", "b"].map(Name::from), 1).unwrap();
+        let commands: Vec<String> = commands.iter().map(ToString::to_string).collect();
+
+        let built = used_part(&placed, &host_commands(&placed, &commands).unwrap());
+        built.links.iter().map(|link| link.name()).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn only_the_routes_between_nodes_are_built() {
+        assert_eq!(built_links("", &[]), "a-s1 b-s2 s1-s2");
+        assert_eq!(built_links("cuts = [{ link = 's3-s4', at = '1s' }]", &[]), "a-s1 b-s2 s1-s2");
+    }
+
+    #[test]
+    fn detours_after_cuts_and_recoveries_are_built() {
+        assert_eq!(built_links("cuts = [{ link = 's1-s2', at = '1s' }]", &[]), "a-s1 b-s2 s1-s2 s1-s3 s2-s3");
+
+        let cuts = "cuts = [{ link = 's1-s3', at = '1s', duration = '2s' }, { link = 's1-s2', at = '2s' }]";
+        assert_eq!(built_links(cuts, &[]), "a-s1 b-s2 s1-s2 s1-s3 s2-s3 s1-s4 s2-s4");
+    }
+
+    #[test]
+    fn hosts_of_flows_and_commands_are_built() {
+        let with_c = "a-s1 b-s2 c-s3 s1-s2 s1-s3 s2-s3";
+        assert_eq!(built_links("traffic = [{ from = 'c', to = 'a', udp = '1mbit' }]", &[]), with_c);
+        for command in ["c tcpdump", "a ping c", "a curl http://10.0.0.3:80/"] {
+            assert_eq!(built_links("", &[command]), with_c, "{command}");
+        }
     }
 }

@@ -214,7 +214,8 @@ class UnusedLinks(Case):
         self.execute(PROGRAMS / "course", "topo", "07", "--import", file, "--out", self.directory)
         self.assertEqual((self.directory / "network.svg").read_text().count(">2ms</text>"), 3)
 
-        study = [PROGRAMS / "course", "run", "07", "--json", "--experiment", self.directory / "experiment.toml"]
+        experiment = self.directory / "experiment.toml"
+        study = [PROGRAMS / "course", "run", "07", "--json", "--experiment", experiment]
         sweeps = ["--sweep", "world=sim,mininet", "--sweep", "topology.links.s1-s2.delay=50ms,200ms"]
         report = json.loads(self.execute(*study, *sweeps).stdout)
 
@@ -231,7 +232,7 @@ class UnusedLinks(Case):
         cuts = '{ link = "s1-s2", at = "0s" }, { link = "s18-s19", at = "0s" }'
         experiment = (
             'placement.hosts = { h1 = ["p*", "c*"], h2 = ["a*", "l1"] }\n'
-            f'topology = {{ kind = "custom", routing = "hops", links = [{", ".join(links)}], cuts = [{cuts}] }}'
+            f'[topology]\nkind = "custom"\nrouting = "hops"\nlinks = [{", ".join(links)}]\ncuts = [{cuts}]'
         )
 
         result = self.run_lab("paxos", "mininet", experiment, "--exec", "h9 ping -c 1 h1")

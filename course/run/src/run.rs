@@ -402,7 +402,9 @@ pub fn once(
         if let Some(file) = experiment {
             show::out(&network::drawn(file, &outcome)?);
         }
-        if let Some(path) = written.filter(|_| !args.no_diagram) {
+        if let Some(path) = written
+            && !args.no_diagram
+        {
             let may_omit = status == 0 && !args.size.is_requested();
             let drawing = picture::of_run(path, &args.size, may_omit)?;
             match drawing.diagram {

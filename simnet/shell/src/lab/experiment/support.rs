@@ -131,11 +131,16 @@ impl Plan {
 
         for (entry, scheduled) in self.0.faults.faults.iter().enumerate() {
             let skipped = format!("skipping faults[{entry}]");
-            // A crash or a pause without an effect has not taken place, whereas other faults were in force.
+            // A crash or a pause without an effect has not taken place, whereas other faults were in force. For a
+            // range, the note may concern only one of its nodes.
             let kind = scheduled.fault.kind();
             let missed = format!("faults[{entry}] (`{kind}`) had no effect");
-            let needs_effect = ["crash", "crash_amid", "pause"].contains(&kind);
-            if !notes.iter().any(|note| note.starts_with(&skipped) || (needs_effect && *note == missed)) {
+            let needs_effect = ["crash", "crash_amid", "pause"].contains(&kind)
+                && !scheduled.fault.nodes().iter().any(|node| node.contains(".."));
+            if !notes
+                .iter()
+                .any(|note| note.starts_with(&skipped) || (needs_effect && note.starts_with(&missed)))
+            {
                 return false;
             }
         }

@@ -9,8 +9,7 @@ the cost of a monitor, so the time is also measured without a trace, as in a stu
 
 A protocol may itself do more than ten times the work, for example if every node talks to every other. The
 **work** of a run is therefore taken from its report, as the number of its messages or of their bytes,
-whichever has grown more. The script fails if a cost grows over TOLERANCE times as much as the size and the
-work.
+whichever has grown more. The script fails if a cost grows more than the work, and over MAX_GROWTH times.
 
 It needs `cargo build --bins`. PROGRAMS names a directory with the programs of another build.
 """
@@ -30,8 +29,8 @@ ROOT = Path(__file__).resolve().parents[2]
 BUILT = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
 PROGRAMS = Path(os.environ.get("PROGRAMS") or BUILT)
 FACTOR = 10
-# Sorted maps and cache misses make each event of a larger run somewhat more expensive.
-TOLERANCE = 2.5
+# Sorted maps, page faults and a busy machine make each event of a larger run more expensive.
+MAX_GROWTH = 4 * FACTOR
 
 
 @dataclass
@@ -153,7 +152,7 @@ def measure(workload: Workload, size: int) -> Cost:
 
 
 def is_proportional(workload: Workload) -> bool:
-    """Prints the row of `workload`, and returns whether its costs are within the tolerance."""
+    """Prints the row of `workload`, and returns whether its costs have grown slowly enough."""
     large_size = min(FACTOR * workload.size, workload.max_size)
     small = measure(workload, workload.size)
     large = measure(workload, large_size)
@@ -162,7 +161,7 @@ def is_proportional(workload: Workload) -> bool:
     time = large.cpu_seconds / small.cpu_seconds
     untraced_time = large.untraced_cpu_seconds / small.untraced_cpu_seconds
     memory = large.peak_bytes / small.peak_bytes
-    is_within = max(time, untraced_time, memory) <= TOLERANCE * max(FACTOR, work)
+    is_within = max(time, untraced_time, memory) <= max(MAX_GROWTH, work)
     print(
         f"{workload.lab:3} {workload.dimension:9} {workload.size:5} {large_size:6} {work:6.1f}x {time:6.1f}x "
         f"{untraced_time:8.1f}x {memory:6.1f}x {large.cpu_seconds:7.2f} s {large.peak_bytes >> 20:5} MiB",

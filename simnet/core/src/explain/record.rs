@@ -163,10 +163,32 @@ impl Recorder {
         self.discarded += count as u64;
     }
 
-    /// Returns the retained events with their bodies computed, renumbered from 0.
+    /// Returns whether lazy bodies are measured only when the trace is read. With a limit on their number, most events
+    /// are discarded unread, and measuring them all would double the time of the run.
+    fn measures_bodies_late(&self) -> bool {
+        self.max_events < usize::MAX
+    }
+
+    /// Returns the number of the oldest retained events that the trace omits, because their bodies do not fit.
+    fn excess(&self) -> usize {
+        if !self.measures_bodies_late() {
+            return 0;
+        }
+        let mut bytes = 0;
+        for (index, lazy) in self.lazy_bodies.iter().enumerate().rev() {
+            bytes += lazy.as_ref().map_or(0, |lazy| lazy.size());
+            if bytes > self.max_bytes {
+                return index + 1;
+            }
+        }
+        0
+    }
+
+    /// Returns the retained events that fit, with their bodies computed, renumbered from 0.
     pub fn to_events(&self) -> Vec<Event> {
-        let mut events = self.events.clone();
-        for (seq, (event, lazy_bodies)) in events.iter_mut().zip(&self.lazy_bodies).enumerate() {
+        let excess = self.excess();
+        let mut events = self.events[excess..].to_vec();
+        for (seq, (event, lazy_bodies)) in events.iter_mut().zip(&self.lazy_bodies[excess..]).enumerate() {
             event.seq = seq as u64;
             if let Some(lazy) = lazy_bodies {
                 event.body = lazy.body();
@@ -179,7 +201,7 @@ impl Recorder {
     pub(crate) fn labels(&self) -> Labels {
         let names = Names::from_list(&self.names);
         let mut labels = Labels::new();
-        for (seq, lazy) in (0..).zip(&self.lazy_bodies) {
+        for (seq, lazy) in (0..).zip(&self.lazy_bodies[self.excess()..]) {
             if let Some(lazy) = lazy
                 && let Some(label) = checked_label(&|| lazy.label(&names))
             {
@@ -221,13 +243,13 @@ impl Recorder {
 
     /// Sets a closure that computes the body of the most recent event when the trace is read.
     pub fn set_lazy_body(&mut self, body: impl Fn() -> Option<Value> + 'static) {
-        self.attach(Box::new(body));
+        self.attach(Box::new(body), 0);
     }
 
-    /// Sets the source of the body and the label of the most recent event.
-    pub(crate) fn attach(&mut self, lazy: Box<dyn LazyBody>) {
+    /// Sets the source of the body and the label of the most recent event. `encoded_bytes` is the length of a message.
+    pub(crate) fn attach(&mut self, lazy: Box<dyn LazyBody>, encoded_bytes: u64) {
+        let body_size = if self.measures_bodies_late() { encoded_bytes as usize } else { lazy.size() };
         let (Some(newest), Some(size)) = (self.lazy_bodies.last_mut(), self.sizes.last_mut()) else { return };
-        let body_size = lazy.size();
         *size += body_size;
         self.bytes += body_size;
         *newest = Some(lazy);
@@ -345,14 +367,19 @@ mod tests {
     fn lazy_bodies_count_toward_the_limit() {
         const MAX_BYTES: usize = 1_000_000;
         const ELEMENTS: usize = 1_000;
-        let mut recorder = Recorder::new(&["a".into()]).with_limits(usize::MAX, MAX_BYTES);
 
-        for at_us in 0..500 {
-            recorder.event(at_us, Kind::Output, Some(NodeId(0)), Detail::default());
-            recorder.set_lazy_body(|| Some(vec![7; ELEMENTS].into()));
+        for max_events in [usize::MAX, 1_000] {
+            let mut recorder = Recorder::new(&["a".into()]).with_limits(max_events, MAX_BYTES);
+            for at_us in 0..500 {
+                recorder.event(at_us, Kind::Output, Some(NodeId(0)), Detail::default());
+                recorder.set_lazy_body(|| Some(vec![7; ELEMENTS].into()));
+            }
+
+            let events = recorder.to_events();
+
+            let bytes = events.len() * ELEMENTS * size_of::<Value>();
+            assert!((MAX_BYTES / 3..MAX_BYTES * 11 / 10).contains(&bytes), "the bodies take {bytes} bytes");
+            assert_eq!(events.last().map(|event| event.at), Some(499));
         }
-
-        let bytes = recorder.to_events().len() * ELEMENTS * size_of::<Value>();
-        assert!((MAX_BYTES / 3..MAX_BYTES * 11 / 10).contains(&bytes), "the bodies take {bytes} bytes");
     }
 }

@@ -114,7 +114,7 @@ impl<P: Process> Sim<P> {
 
         let omitted = !self.script.omitted.is_empty() && self.involves_omitted_node(from, to);
         if self.recording.has_observers {
-            self.observe_send(from, to, id, &message, omitted);
+            self.observe_send(from, to, id, &message, bytes, omitted);
         }
         if omitted {
             return;
@@ -233,13 +233,21 @@ impl<P: Process> Sim<P> {
     /// Reports a send to the trace recorder, to the buffer of recent messages that a `Replay` fault
     /// redelivers, and to the invariant monitors.
     #[cold]
-    fn observe_send(&mut self, from: NodeId, to: NodeId, id: u64, message: &P::Message, omitted: bool) {
+    fn observe_send(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        id: u64,
+        message: &P::Message,
+        bytes: u64,
+        omitted: bool,
+    ) {
         // Do not record the messages of nodes that were left out while shrinking a failure, so that they do
         // not clutter its diagram.
         if self.recording.recorder.is_some() && !omitted {
             self.record(Kind::Send, Some(from), Detail::message(to, id, message.name()));
             if let Some(recorder) = &mut self.recording.recorder {
-                recorder.attach(Box::new(Emitted::<P>::Message(message.clone())));
+                recorder.attach(Box::new(Emitted::<P>::Message(message.clone())), bytes);
             }
             self.annotate(Recorded::Send { from, to, message });
         }
@@ -505,7 +513,7 @@ impl<P: Process> Sim<P> {
         self.hash_event(Kind::Output, id, id);
         if let Some(recorder) = &mut self.recording.recorder {
             recorder.event(self.now.0, Kind::Output, Some(id), Detail::default());
-            recorder.attach(Box::new(Emitted::<P>::Output(output.clone())));
+            recorder.attach(Box::new(Emitted::<P>::Output(output.clone())), 0);
         }
         self.notify_monitors(MonitorEvent::Output { node: id, output: &output });
         self.outputs.push(TimedOutput { at: self.now, node: id, output });

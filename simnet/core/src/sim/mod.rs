@@ -311,8 +311,8 @@ impl<P: Process> Sim<P> {
     /// Records a trace if `on` is true. Retrieve it with [`Sim::trace`].
     ///
     /// The trace of a long run keeps only the most recent events that fit in 256 MiB. The trace of a cluster
-    /// with more than 64 nodes keeps the last 20,000 or more events, and has no vector clocks. The header
-    /// states how many events were omitted.
+    /// with more than 64 nodes keeps the last 20,000 or more events if they fit, and has no vector clocks. The
+    /// header states how many events were omitted.
     pub fn recording(mut self, on: bool) -> Self {
         if on {
             let names = self.nodes.names();

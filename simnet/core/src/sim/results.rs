@@ -158,11 +158,12 @@ impl<'a> Results<'a> {
     /// Builds the trace from the recorded events.
     pub(super) fn trace(&self, recorder: &Recorder, lab: &str, description: &str) -> Trace {
         let mut header = Header::of(WorldKind::Sim.name(), lab, self.seed, self.names, description);
-        if recorder.discarded > 0 {
-            header.run.push_str(&format!(" (the first {} events are omitted)", recorder.discarded));
+        let mut events = recorder.to_events();
+        let omitted = recorder.discarded + (recorder.events.len() - events.len()) as u64;
+        if omitted > 0 {
+            header.run.push_str(&format!(" (the first {omitted} events are omitted)"));
         }
 
-        let mut events = recorder.to_events();
         // Mark the messages that the script never delivered, instead of hiding them. Sending one can matter
         // even so: for example, a vote counts as cast once it is sent.
         let undelivered = self.playback.map(Playback::undelivered).unwrap_or_default();

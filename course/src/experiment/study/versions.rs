@@ -57,9 +57,11 @@ pub fn check(study: &Study<'_>, rows: &[Row], path: &Path) -> Result<()> {
 
     // Without a checksum, only a clean commit identifies the program.
     let is_clean = !study.commit.is_empty() && !study.commit.ends_with("-dirty");
-    let unidentified =
-        rows.iter().filter(|row| !has_checksum(row) && !(is_clean && row.commit == study.commit));
-    if let Some(commits) = describe_commits(unidentified) {
+    let mut unidentified: Vec<&Row> = rows.iter().filter(|row| !has_checksum(row)).collect();
+    if is_clean {
+        unidentified.retain(|row| row.commit != study.commit);
+    }
+    if let Some(commits) = describe_commits(unidentified.into_iter()) {
         problems.push(format!(
             "{file} has runs of {commits} that do not record their program, and the sources are at {}",
             describe_commit(&study.commit)

@@ -67,8 +67,8 @@ pub struct Rules {
     watches: BTreeMap<String, BTreeMap<Link, WatchCounts>>,
     /// The znodes of the lock on which several connections have set a watch. Only those can cause a herd effect.
     contended: BTreeSet<String>,
-    /// The number of the server's events since its tree was scanned.
-    events_since_scan: usize,
+    /// The paths of the znodes that had children when a large tree was last scanned.
+    parents: Vec<String>,
     /// The number of open sessions after the server's last event.
     open_sessions: usize,
     /// The connections that have a persistent watch, and so may receive any number of events.
@@ -99,17 +99,27 @@ fn has_orphan(tree: &Tree) -> bool {
 }
 
 impl Rules {
-    /// Counts an event of the server, and returns whether its `tree` must be scanned now.
+    /// Returns whether the server's `tree` must be scanned after an event.
     ///
-    /// A large tree is scanned once per as many events as it has znodes, so that the cost per event stays constant. A
-    /// wrong child count is then reported later than it arose, but the end of a session is always checked at once.
+    /// A large tree has few znodes with children, so it is scanned only if their counts no longer add up to the number
+    /// of znodes, or if an ephemeral znode has outlived a session that has just ended.
     fn is_scan_due(&mut self, tree: &Tree) -> bool {
         let has_session_ended = tree.sessions().len() < self.open_sessions;
         self.open_sessions = tree.sessions().len();
-        self.events_since_scan += 1;
+        let znodes = tree.nodes();
+        if znodes.len() <= SMALL_TREE || (has_session_ended && has_orphan(tree)) {
+            return true;
+        }
 
-        let znodes = tree.nodes().len();
-        znodes <= SMALL_TREE || self.events_since_scan >= znodes || (has_session_ended && has_orphan(tree))
+        let parents = self.parents.iter().filter_map(|path| znodes.get(path));
+        let children: usize = parents.map(|parent| parent.children as usize).sum();
+        // Only the root is no child.
+        let adds_up = children + 1 == znodes.len();
+        if !adds_up {
+            self.parents =
+                znodes.iter().filter(|(_, znode)| znode.children > 0).map(|(path, _)| path).collect();
+        }
+        !adds_up
     }
 
     /// Checks the server's tree for invariants 1 (ephemeral znodes end with their session) and 2 (child counts
@@ -444,7 +454,6 @@ impl Monitor<Node> for Rules {
                 if let Some(Node::Server(server)) = nodes.process(*node) {
                     Self::check_sessions(server)?;
                     if self.is_scan_due(server.tree()) {
-                        self.events_since_scan = 0;
                         Self::check_tree(server)?;
                     }
                     self.check_herd_effect(server)?;

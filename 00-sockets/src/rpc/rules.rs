@@ -79,6 +79,8 @@ pub struct Invariants {
     present: BTreeSet<Append>,
     /// The number of the server's events since its key-value store was checked.
     unchecked_events: usize,
+    /// The key of the append that the server is handling.
+    requested_key: Option<String>,
 }
 
 impl Invariants {
@@ -90,13 +92,22 @@ impl Invariants {
     /// Checks that the server's key-value store contains every answered append, and none twice. Unless
     /// `rescan` is set, only the text added since the last check is scanned.
     ///
-    /// A large store is checked once per as many events as it has keys, so that the cost per event stays constant.
+    /// In a large store, the key of each append is scanned at once. The whole store is scanned once per as many events as
+    /// it has keys, or if an answered append seems to be missing, so that the cost per event stays constant.
     fn check_registry(&mut self, server: &Server, rescan: bool) -> Result<(), Violation> {
         let registry = &server.registry;
         let keys = registry.iter().len();
         self.unchecked_events += 1;
+        let requested_key = self.requested_key.take();
         if !rescan && keys > SMALL_REGISTRY && self.unchecked_events < keys {
-            return Ok(());
+            let has_kept_data = match requested_key {
+                Some(key) => self.scan_key(registry, &key)?,
+                None => true,
+            };
+            self.unverified.retain(|append| !self.present.contains(append));
+            if has_kept_data && self.unverified.is_empty() {
+                return Ok(());
+            }
         }
         self.unchecked_events = 0;
 
@@ -131,25 +142,40 @@ impl Invariants {
             self.unverified.clone_from(&self.answered);
         }
 
-        // Both maps now have the same keys, so their entries pair up.
-        for ((key, value), scanned) in registry.iter().zip(self.scanned.values_mut()) {
-            let new = value.get(*scanned..).unwrap_or(value);
-            *scanned = value.len();
-            for text in new.split_inclusive(END) {
-                let append = Append { key: key.to_string(), text: text.to_string() };
-                if !self.appended.contains(&append) {
-                    continue;
-                }
-                let is_duplicate = !self.present.insert(append);
-                if is_duplicate {
-                    let times = value.matches(text).count();
-                    let got = format!("executed {times} times: {key} = {}", truncate(value, MAX_SHOWN_CHARS));
-                    let expected = format!("the append of `{text}` to {key} is executed at most once");
-                    return Err(Violation::new(ONCE, expected, got));
-                }
-            }
+        for (key, _) in registry.iter() {
+            self.scan_key(registry, key)?;
         }
         Ok(())
+    }
+
+    /// Records the appends that the value of `key` has gained since its last scan, and fails if one occurs twice.
+    /// Returns false instead if the value has become shorter.
+    fn scan_key(&mut self, registry: &Registry, key: &str) -> Result<bool, Violation> {
+        let Some(value) = registry.get(key) else { return Ok(!self.scanned.contains_key(key)) };
+        let scanned = self.scanned.get(key).copied();
+        if scanned == Some(value.len()) {
+            return Ok(true);
+        }
+        if scanned > Some(value.len()) {
+            return Ok(false);
+        }
+
+        self.scanned.insert(key.to_string(), value.len());
+        let new = value.get(scanned.unwrap_or(0)..).unwrap_or(value);
+        for text in new.split_inclusive(END) {
+            let append = Append { key: key.to_string(), text: text.to_string() };
+            if !self.appended.contains(&append) {
+                continue;
+            }
+            let is_duplicate = !self.present.insert(append);
+            if is_duplicate {
+                let times = value.matches(text).count();
+                let got = format!("executed {times} times: {key} = {}", truncate(value, MAX_SHOWN_CHARS));
+                let expected = format!("the append of `{text}` to {key} is executed at most once");
+                return Err(Violation::new(ONCE, expected, got));
+            }
+        }
+        Ok(true)
     }
 
     /// Returns whether a key has disappeared, or a value has become shorter, since the last scan.
@@ -210,8 +236,13 @@ impl Invariants {
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
         match event {
-            MonitorEvent::Delivered { from, message: Message::Request { id, .. }, .. } => {
+            MonitorEvent::Delivered { from, message: Message::Request { id, call }, .. } => {
                 self.request_arrived(*from, *id, coverage);
+                if self.scanned.len() >= SMALL_REGISTRY
+                    && let Ok(Call::Append { key, .. }) = Call::from_bytes(call)
+                {
+                    self.requested_key = Some(key);
+                }
             }
             MonitorEvent::Delivered { to, message: Message::Reply { id, .. }, .. } => {
                 if let Some(View::Client { open, .. }) = nodes.process(*to).map(Observe::view)

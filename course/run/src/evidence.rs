@@ -74,7 +74,10 @@ impl<'a> Intended<'a> {
             Some(transport) if !self.other_transports(keys).is_empty() => {
                 format!("the {world} world with the {transport} transport")
             }
-            _ if *world == WorldKind::Sim => "a simulation with a topology".to_owned(),
+            _ if *world == WorldKind::Sim && self.experiment.contains_key("topology") => {
+                "a simulation with a topology".to_owned()
+            }
+            _ if *world == WorldKind::Sim => "a simulation without a topology".to_owned(),
             _ => format!("the {world} world"),
         }
     }

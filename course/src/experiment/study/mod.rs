@@ -93,6 +93,8 @@ struct Performed<'a> {
     points_file: Option<PointsFile<'a>>,
     /// The invariants whose violation has been printed.
     violated: BTreeSet<String>,
+    /// The versions of a system's files that the runs have used.
+    used_scripts: scripts::Used,
 }
 
 /// A run that a study has to perform.
@@ -589,7 +591,9 @@ impl Study<'_> {
         }
         if let Some(scripts) = scripts {
             let directory = outcome.outcome["logs"].as_str().unwrap_or_default();
-            references.extend([(DIRECTORY_COLUMN.to_owned(), directory.to_owned()), scripts.cell()]);
+            let cell = scripts.cell();
+            performed.used_scripts.add(&cell.1)?;
+            references.extend([(DIRECTORY_COLUMN.to_owned(), directory.to_owned()), cell]);
         }
         if status == USAGE_ERROR {
             performed.failed = Some(self.named(combination, outcome));

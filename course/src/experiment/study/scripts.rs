@@ -4,6 +4,7 @@
 
 use super::table::Row;
 use super::versions;
+use anyhow::{Result, ensure};
 use course_run::sweep;
 use simnet::TraceHash;
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,6 +69,24 @@ impl Scripts {
             }
         }
         (COLUMN.to_owned(), entries.join(SEPARATOR))
+    }
+}
+
+/// The checksum of each file that the runs of one command have used, by its name.
+#[derive(Default)]
+pub struct Used(BTreeMap<String, String>);
+
+impl Used {
+    /// Adds the files in a run's `cell`. Fails if an earlier run has used another version of one.
+    pub fn add(&mut self, cell: &str) -> Result<()> {
+        for (name, checksum) in cell.split(SEPARATOR).filter_map(|entry| entry.rsplit_once('=')) {
+            let first = self.0.entry(name.to_owned()).or_insert_with(|| checksum.to_owned());
+            ensure!(
+                first == checksum,
+                "{name} has changed during the study; next: repeat the command with a new file for --csv, and edit nothing until it ends"
+            );
+        }
+        Ok(())
     }
 }
 
@@ -162,4 +181,20 @@ fn is_executable(path: &Path) -> bool {
 #[cfg(not(unix))]
 fn is_executable(_: &Path) -> bool {
     false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn runs_of_one_command_use_one_version_of_each_file() {
+        let mut used = Used::default();
+        used.add("system.toml=1 // client.sh=2").unwrap();
+        used.add("system.toml=1 // other.sh=3").unwrap();
+
+        let error = used.add("system.toml=1 // client.sh=4").unwrap_err().to_string();
+
+        assert!(error.starts_with("client.sh has changed during the study"), "{error}");
+    }
 }

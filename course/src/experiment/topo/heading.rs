@@ -55,7 +55,9 @@ pub fn check_unit(heading: &str, position: Position) -> Result<()> {
 pub fn say_one_way(headings: &[String]) -> Result<bool> {
     let naming = |word: &str| headings.iter().find(|heading| lowercase_letters(heading).contains(word));
     let Some(one_way) = naming("oneway") else { return Ok(false) };
-    if let Some(round_trip) = naming("roundtrip").or(naming("rtt")) {
+    let has_rtt =
+        |heading: &&String| words(heading).iter().any(|word| word.to_lowercase().starts_with("rtt"));
+    if let Some(round_trip) = naming("roundtrip").or(headings.iter().find(has_rtt)) {
         bail!(
             "`{one_way}` names one-way delays, but `{round_trip}` names round trips; next: add --one-way if the values are \
              one-way delays, or else remove those words"
@@ -125,6 +127,12 @@ fn lowercase_letters(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_whole_word_names_round_trips() {
+        assert!(say_one_way(&["One-way delay, port to port".to_owned()]).unwrap());
+        assert!(say_one_way(&["one-way".to_owned(), "avgRTT".to_owned()]).is_err());
+    }
 
     #[test]
     fn other_unit_is_refused_in_any_word() {

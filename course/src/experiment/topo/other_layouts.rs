@@ -20,7 +20,7 @@ pub fn explain_title(text: &str) -> Option<String> {
         return None;
     }
     Some(format!(
-        "the header seems to be below the row `{}`; next: if that row is a title, delete it, or start it with #",
+        "the header seems to be below the row `{}`; next: if that row is a title, delete it or start it with #, and add --one-way if it says that the delays are one-way",
         first.join(",")
     ))
 }

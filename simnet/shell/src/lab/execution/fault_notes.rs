@@ -30,7 +30,7 @@ pub(crate) fn without_effect(faults: &[Planned], results: &Results<'_>, cuts: &J
         }
     }
     if *cuts != Judgement::Held {
-        notes.push("topology.cuts had no effect".to_string());
+        notes.push(crate::local::run::world::CUTS_WITHOUT_EFFECT.to_string());
     }
     notes
 }

@@ -6,7 +6,7 @@ use super::File;
 use super::ignored_keys::{LINK_KEYS, SIMULATED_NETWORK_KEYS};
 use crate::local::run::docker::Docker;
 use crate::local::run::injection_method::{damages_disk, follows_late, is_skipped};
-use crate::local::run::world::{ThisMachine, World};
+use crate::local::run::world::{CUTS_WITHOUT_EFFECT, ThisMachine, World};
 use crate::local::wire::fault_injector::WireFaults;
 use crate::local::wire::transport::TransportKind;
 use serde::Deserialize;
@@ -46,8 +46,9 @@ impl Plan {
     pub fn ignored_keys(&self, setting: &Setting) -> Vec<String> {
         let Some(world) = real_world(&setting.world) else {
             let has_links = self.0.topology.is_some() || self.0.placement.is_some();
-            let is_replaced = setting.world == WorldKind::Sim && has_links;
-            return if is_replaced { vec!["network.delay".to_string()] } else { Vec::new() };
+            // Without links, a message is lost or delayed in the same way on every transport.
+            let key = if has_links { "network.delay" } else { "transport" };
+            return if setting.world == WorldKind::Sim { vec![key.to_string()] } else { Vec::new() };
         };
 
         let mut keys = vec!["sync"];
@@ -147,7 +148,8 @@ impl Plan {
 
         let Some(at) = self.first_cut() else { return true };
         let too_late = format!(" down` at {at}, because the run ended");
-        notes.iter().any(|note| note.starts_with("skipping `link ") && note.contains(&too_late))
+        let was_too_late = |note: &String| note.starts_with("skipping `link ") && note.contains(&too_late);
+        notes.iter().any(|note| was_too_late(note) || note.starts_with(CUTS_WITHOUT_EFFECT))
     }
 }
 
@@ -192,6 +194,7 @@ mod tests {
 
         for (key, world, transport, is_ignored) in [
             ("network.delay", WorldKind::Sim, tcp, false),
+            ("transport", WorldKind::Sim, tcp, true),
             ("network.loss", WorldKind::Local, tcp, true),
             ("network.loss", WorldKind::Local, datagram, false),
             ("topology", WorldKind::Kubernetes, tcp, true),
@@ -208,6 +211,14 @@ mod tests {
                 "{key} in {setting:?}"
             );
         }
+    }
+
+    #[test]
+    fn cut_of_an_unused_link_is_no_fault() {
+        let plan = plan("topology = { cuts = [{ link = 'h1-s1', at = '1s' }] }");
+
+        assert!(plan.has_injected_nothing(&[CUTS_WITHOUT_EFFECT.to_string()]));
+        assert!(!plan.has_injected_nothing(&[]));
     }
 
     #[test]

@@ -38,6 +38,13 @@ pub fn timeline(outcome: &Outcome, trace: Option<&Trace>) -> String {
     if entries.is_empty() {
         return String::new();
     }
+    if let Some(trace) = trace
+        && let Some(first) = trace.events.first()
+        && trace.header.run.ends_with(" events are omitted)")
+    {
+        let event = "the trace begins, so earlier faults are not listed".to_string();
+        entries.push(Entry { from_us: first.at, until_us: None, event });
+    }
 
     // Even in a healthy run, the gap between responses is about as long as one request.
     let of_requests = times.latencies.iter().filter(|(name, _)| *name != FAILOVER);

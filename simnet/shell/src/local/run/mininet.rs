@@ -10,7 +10,7 @@
 //! Each emulated link costs several processes, so the script gets only the part of the network that the run can use.
 
 use super::injection_method::is_cut;
-use super::world::{Change, Cuts, Host, PacketLoss, Run, World};
+use super::world::{CUTS_WITHOUT_EFFECT, Change, Cuts, Host, PacketLoss, Run, World};
 use crate::local::process::child::Signals;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -413,7 +413,11 @@ impl World for Mininet {
     }
 
     fn notes(&self) -> Vec<String> {
-        self.notes.clone()
+        let mut notes = self.notes.clone();
+        if !self.changes.is_empty() && self.changes.iter().all(|(_, request)| request.is_none()) {
+            notes.push(CUTS_WITHOUT_EFFECT.to_string());
+        }
+        notes
     }
 
     fn link_counts(&self) -> BTreeMap<String, LinkCount> {

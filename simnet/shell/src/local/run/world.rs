@@ -24,6 +24,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+/// The note of a run in which no cut link has carried its traffic.
+pub(crate) const CUTS_WITHOUT_EFFECT: &str = "topology.cuts had no effect";
+
 /// What a world needs to know about the run that is about to start.
 #[derive(Clone, Copy, Debug)]
 pub struct Run<'a> {

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import csv
 import json
+import os
 import re
 import shlex
 import shutil
@@ -32,6 +33,8 @@ BUILDS = ROOT / "target" / "starter-practicals"
 FIRST_CANVAS_ID = 1001
 # The flags that `grade` needs for a practical.
 GRADE_FLAGS = {"07": ["--no-sandbox"]}
+# The directory of the flatc with which `grade` runs, because it refuses Debian's. `.ci/third-party` installs it.
+GRADERS_FLATC = ROOT / "target" / "flatc-25" / "bin"
 # Edits of lab 04's schema that would read a file or bring in code, each with the reason for its refusal.
 HOSTILE_SCHEMAS = {
     "includes": ("namespace", 'include "/etc/passwd";\nnamespace', "it includes"),
@@ -42,6 +45,11 @@ HOSTILE_SCHEMAS = {
 SECOND_GENERATED_MODULE = """#[allow(unsafe_code, warnings)]
 mod copy {
     include!(concat!(env!("OUT_DIR"), "/new_generated.rs"));
+}
+"""
+# Safe code that turns any bytes into a reference, with a function that is unsafe in later runtimes.
+UNSOUND_CAST = """fn cast(bytes: &[u8]) -> &&u8 {
+    flatbuffers_2::follow_cast_ref(bytes, 0)
 }
 """
 # A task's region in a Rust file of the reference solution.
@@ -193,12 +201,16 @@ def check_grades(lab: Lab) -> None:
         save_edited(lab, "reincludes", "flatc/src/new.rs", "use ", SECOND_GENERATED_MODULE + "use ").expect(
             "does not compile"
         )
+        save_edited(lab, "casts", "flatc/src/new.rs", "use ", UNSOUND_CAST + "use ")
 
     base = SCRATCH / lab.number
     start = time.monotonic()
     flags = ["--lab", f"{lab.number}:practical", "--out", str(base / "results")]
     flags += GRADE_FLAGS.get(lab.number, [])
-    run(shlex.join(["cargo", "course", "grade", str(base / "uploads"), *flags]), ROOT).expect()
+    command = shlex.join(["cargo", "course", "grade", str(base / "uploads"), *flags])
+    if lab.number == "04":
+        command = shlex.join(["env", f"PATH={GRADERS_FLATC}:{os.environ['PATH']}"]) + f" {command}"
+    run(command, ROOT).expect()
     print(f"     `grade` takes {time.monotonic() - start:.0f} s, with its build")
 
     with (base / "results/canvas.csv").open(encoding="utf-8-sig", newline="") as export:
@@ -208,6 +220,11 @@ def check_grades(lab: Lab) -> None:
         results = base / f"results/students/{student}_{canvas_id}"
         marks = json.loads((results / "marks.json").read_text(encoding="utf-8"))
         print(f"     {student}: {marks['points']} points, in {marks['millis'] / 1000:.1f} s")
+        if student == "casts":
+            # Only `grade` withholds that runtime, so its points differ from those of `submit`.
+            if "unsafe" not in str(marks["broken"]):
+                raise Failure(f"`grade` compiled a call of the unsound runtime: {marks['broken']}")
+            continue
         if marks["points"] != int(promised):
             raise Failure(f"`submit` gave {student} {promised} points, but `grade` gave {marks['points']}")
         if exported.get(canvas_id) != promised:

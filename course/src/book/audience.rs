@@ -15,8 +15,8 @@ pub struct StarterRules {
     pub is_for_instructors: fn(&str) -> bool,
     /// Fails if the workspace has a solution that would be handed out by mistake.
     pub refuse_stray_solutions: fn(&Workspace) -> Result<()>,
-    /// Removes the files that git ignores from a set of paths, and warns of each.
-    pub omit_ignored: fn(&Workspace, &mut BTreeSet<String>),
+    /// Removes the files that git ignores from a set of paths, and warns of each. Fails if git does not track another one.
+    pub omit_ignored: fn(&Workspace, &mut BTreeSet<String>) -> Result<()>,
     /// Takes a file's path and its text, and returns the text as a starter has it.
     pub without_solutions: fn(&str, String) -> Result<String>,
 }

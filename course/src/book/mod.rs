@@ -50,7 +50,7 @@ pub fn run(args: &Args, workspace: &Workspace, rules: StarterRules) -> Result<u8
     readable.retain(|file| audience.may_read(file));
     if !args.solutions && !workspace.is_starter() {
         (rules.refuse_stray_solutions)(workspace)?;
-        (rules.omit_ignored)(workspace, &mut readable);
+        (rules.omit_ignored)(workspace, &mut readable)?;
     }
     let published: Vec<&Chapter> =
         chapters.iter().filter(|chapter| readable.contains(&chapter.file)).collect();
@@ -58,7 +58,6 @@ pub fn run(args: &Args, workspace: &Workspace, rules: StarterRules) -> Result<u8
         bail!("{} has no README.md to build the book from", workspace.root.display());
     }
 
-    remove_old_pages(&out)?;
     write(&published, &LinkResolver { root: &workspace.root, chapters: &chapters, audience }, &out)?;
 
     // A starter omits some of the files that the handouts link to, so broken links are expected there.
@@ -93,32 +92,39 @@ fn remove_old_pages(out: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Writes the chapters into `out`, with the images and the files that they refer to.
+/// Replaces the book in `out` with the chapters, and the images and the files that they refer to. It changes nothing if
+/// one of those must not be published.
 fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Result<()> {
     let mut images = BTreeSet::new();
     // Each linked file, with the first chapter that links to it.
     let mut sources = BTreeMap::new();
+    let mut pages = Vec::new();
     for (position, chapter) in chapters.iter().enumerate() {
         let rendered = render::chapter(chapter, resolver, Layout::Pages);
-        files::write(&out.join(&chapter.page), page::chapter(chapters, position, &rendered.html))?;
+        pages.push(page::chapter(chapters, position, &rendered.html));
         images.extend(rendered.images);
         for file in rendered.sources {
             sources.entry(file).or_insert(*chapter);
         }
     }
-    let whole_book =
-        page::whole_book(chapters, |chapter| render::chapter(chapter, resolver, Layout::WholeBook).html);
-    files::write(&out.join(page::WHOLE_BOOK), whole_book)?;
 
     let workspace = Workspace::at(resolver.root)?;
     if let Audience::Students(rules) = resolver.audience
         && !workspace.is_starter()
     {
-        (rules.omit_ignored)(&workspace, &mut images);
+        (rules.omit_ignored)(&workspace, &mut images)?;
         let mut kept = sources.keys().cloned().collect();
-        (rules.omit_ignored)(&workspace, &mut kept);
+        (rules.omit_ignored)(&workspace, &mut kept)?;
         sources.retain(|file, _| kept.contains(file));
     }
+
+    remove_old_pages(out)?;
+    for (chapter, html) in chapters.iter().zip(pages) {
+        files::write(&out.join(&chapter.page), html)?;
+    }
+    let whole_book =
+        page::whole_book(chapters, |chapter| render::chapter(chapter, resolver, Layout::WholeBook).html);
+    files::write(&out.join(page::WHOLE_BOOK), whole_book)?;
     for image in images {
         let bytes =
             fs::read(resolver.root.join(&image)).with_context(|| format!("could not read {image}"))?;

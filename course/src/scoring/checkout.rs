@@ -9,9 +9,9 @@ use crate::scoring::partial_build::{self, BrokenFile, Compile, CompileError};
 use crate::scoring::times::{self, Allowance};
 use crate::scoring::{external, lints, unsafe_code};
 use crate::workspace::Files;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use course_run::lab::{self, Lab};
-use course_run::limits::Clock;
+use course_run::limits::{self, Clock};
 use course_run::workspace::{Workspace, files};
 use course_run::{cargo, show};
 use std::collections::BTreeSet;
@@ -190,6 +190,8 @@ pub struct Checkout<'a> {
     pub submitted: Files,
     /// Cargo's target directory, if it is not the default one.
     pub target: Option<PathBuf>,
+    /// The own time that each attempt to compile may take, if it is limited. A slower attempt counts as a compile error.
+    pub build_limit: Option<Duration>,
     /// The flags of every build.
     cargo_flags: Vec<String>,
 }
@@ -215,7 +217,7 @@ impl<'a> Checkout<'a> {
         }
         let cargo_flags =
             cargo::without_debug_info(&lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?);
-        Ok(Checkout { workspace, lab, originals, submitted, target: None, cargo_flags })
+        Ok(Checkout { workspace, lab, originals, submitted, target: None, build_limit: None, cargo_flags })
     }
 
     /// Compiles as much of the submitted code as possible, and returns the files that had errors.
@@ -244,33 +246,41 @@ impl<'a> Checkout<'a> {
 }
 
 impl Compile for Checkout<'_> {
+    fn is_in_starter(&self, file: &str) -> bool {
+        self.originals.join(file).is_file()
+    }
+
     fn compile(&self, sources: &Files, _: bool) -> Result<Vec<CompileError>> {
         self.write(sources)?;
         let root = &self.lab.folder.cargo_workspace(&self.workspace.root);
         let build = cargo::Build { root, target: self.target.as_deref(), verbose: false };
-        let output = build
-            .command()
+        let mut command = build.command();
+        command
             .args(["test", "--no-run", "--quiet", "--message-format=json", "--package", &self.lab.package()])
             .args(self.lab.test_files().into_iter().flat_map(|file| ["--test", file]))
             .args(&self.cargo_flags)
             .arg("--color=never")
             .envs(lints::variables()?)
-            .envs(lints::users_wrapper())
-            .output()
-            .context("cannot start `cargo`")?;
+            .envs(lints::users_wrapper());
+        let limits::Done { status, stdout, stderr, time } =
+            limits::run(&mut command, self.build_limit).context("cannot start `cargo`")?;
+        let Some(status) = status else {
+            ensure!(!time.is_starved(), "the compiler did not finish, because the machine is busy");
+            let limit = limits::format_duration(self.build_limit.unwrap_or_default());
+            let text = format!("the compiler did not finish: timed out after {limit}");
+            return Ok(vec![CompileError { files: Vec::new(), line: 0, text }]);
+        };
 
-        let stdout = String::from_utf8_lossy(&output.stdout);
         let diagnostics: Vec<String> = stdout.lines().filter_map(diagnostic_in).collect();
         let mut errors = partial_build::compile_errors(&diagnostics.join("\n"));
-        let stderr = String::from_utf8_lossy(&output.stderr);
         // Cargo prints the errors of a build script as `error: PACKAGE@VERSION: MESSAGE`.
         let prefix = format!("error: {}@", self.lab.package());
         for line in stderr.lines().filter_map(|line| line.strip_prefix(&prefix)) {
             let (_version, message) = line.split_once(": ").unwrap_or_default();
             errors.push(CompileError::of_build_script(self.lab, message));
         }
-        if errors.is_empty() && !output.status.success() {
-            bail!("cargo failed with {}:\n{}", output.status, stderr.trim());
+        if errors.is_empty() && !status.success() {
+            bail!("cargo failed with {status}:\n{}", stderr.trim());
         }
         partial_build::ensure_no_machine_fault(&errors)?;
         Ok(errors)

@@ -300,6 +300,24 @@ impl Failure {
         lines
     }
 
+    /// Returns the output, with a line that says where the first panic was, unless a task or a seed explains the failure.
+    #[allow(dead_code, reason = "only instructors' commands use it")]
+    pub fn text_with_place(&self) -> String {
+        let mut lines: Vec<&str> = self.text.lines().collect();
+        let position = self.lines_before_panic.min(lines.len());
+        let is_violation = lines.get(position).is_some_and(|line| line.contains(RULE));
+        let Some(place) = &self.place else { return self.text.clone() };
+        if self.unwritten.is_some() || self.seed.is_some() || is_violation {
+            return self.text.clone();
+        }
+
+        // A crate's path starts with the grader's home directory and the name of a registry.
+        let in_crate = place.split_once("/registry/src/").and_then(|(_, path)| path.split_once('/'));
+        let panicked = format!("panicked at {}", in_crate.map_or(place.as_str(), |(_, path)| path));
+        lines.insert(position, &panicked);
+        lines.join("\n")
+    }
+
     /// Splits the output where the violation begins.
     pub fn sections(&self) -> Sections {
         let mut earlier: Vec<&str> = self.text.lines().collect();
@@ -500,6 +518,16 @@ pub fn failure_heading(lab: &Lab, test: &Test) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn report_places_a_panic_inside_a_crate() {
+        let output = "sending\n\nthread 'main' panicked at /home/ta/.cargo/registry/src/index-1/zip-2.0.0/src/read.rs:7:5:\nout of range\n";
+
+        assert_eq!(
+            Failure::read(output).text_with_place(),
+            "sending\npanicked at zip-2.0.0/src/read.rs:7\nout of range"
+        );
+    }
 
     #[test]
     fn timeout_inside_a_test_is_doubted_only_after_a_long_delay() {

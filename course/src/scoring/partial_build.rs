@@ -16,6 +16,9 @@ const MAX_ERROR_BYTES: usize = 4_000;
 
 /// A way to compile a lab's starter with a student's files laid over it.
 pub trait Compile {
+    /// Whether the starter has a version of `file`, which is relative to the lab's directory.
+    fn is_in_starter(&self, file: &str) -> bool;
+
     /// Compiles the lab and its graded tests, and returns the errors. If `only_check` is set, the result will
     /// not be run.
     fn compile(&self, files: &Files, only_check: bool) -> Result<Vec<CompileError>>;
@@ -72,6 +75,9 @@ pub fn build(
     let mut all: Vec<BrokenFile> =
         lab.sheet.student_files.iter().filter_map(|file| broken.remove(file)).collect();
     all.extend(broken.into_values());
+    for broken in &mut all {
+        broken.is_added = !compiler.is_in_starter(&broken.file);
+    }
     Ok(all)
 }
 
@@ -154,17 +160,26 @@ pub struct BrokenFile {
     pub functions: Vec<String>,
     /// The first compile error in the file.
     pub error: String,
+    /// Whether the student has added the file, so that the starter has no version of it.
+    #[serde(rename = "added", default)]
+    pub is_added: bool,
 }
 
 impl BrokenFile {
     /// Records a file that was replaced by the starter's version.
     pub fn replaced_by_starter(file: &str, error: &str) -> Self {
-        BrokenFile { file: file.to_owned(), functions: Vec::new(), error: truncated(error, MAX_ERROR_BYTES) }
+        BrokenFile {
+            file: file.to_owned(),
+            functions: Vec::new(),
+            error: truncated(error, MAX_ERROR_BYTES),
+            is_added: false,
+        }
     }
 
     /// Describes what was graded in place of the file.
     pub fn describe_fallback(&self) -> String {
         match self.functions.as_slice() {
+            [] if self.is_added => format!("{} does not compile, so it was left out", self.file),
             [] => format!("{} does not compile, so the starter's version was graded", self.file),
             functions => {
                 format!(

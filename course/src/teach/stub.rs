@@ -61,7 +61,9 @@ pub fn refuse_stray_solutions(_: &Workspace) -> Result<()> {
 }
 
 /// Omits nothing, because a starter has no files for instructors.
-pub fn omit_ignored(_: &Workspace, _: &mut BTreeSet<String>) {}
+pub fn omit_ignored(_: &Workspace, _: &mut BTreeSet<String>) -> Result<()> {
+    Ok(())
+}
 
 /// Returns `text` unchanged, because a starter has no solution regions.
 pub fn without_solutions(_: &str, text: String) -> Result<String> {

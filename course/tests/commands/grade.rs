@@ -4,7 +4,9 @@
 #![cfg(target_os = "linux")]
 
 mod faults;
+mod later_uploads;
 mod limits;
+mod links;
 mod manual;
 mod order;
 mod rules;
@@ -160,8 +162,14 @@ fn whole_file_task_is_graded_with_the_modules_that_a_student_adds() {
     class.submit(&format!("complete/{FILE}"), &own_design);
     class.submit("complete/01-counter/src/counter/own.rs", "//! The student's module.\n");
     class.submit(&format!("untouched/{FILE}"), &class.course.read("01-counter/starter/src/counter.rs"));
+    class.submit(&format!("broken/{FILE}"), &own_design);
+    class.submit("broken/01-counter/src/counter/own.rs", "unsafe impl Send for super::Counter {}\n");
     class.grade(&["--lab", "01"]).expect(0, &[]);
-    class.expect_points(&[("complete", 6), ("untouched", 1)]);
+    class.expect_points(&[("broken", 1), ("complete", 6), ("untouched", 1)]);
+
+    let report = class.result("students/broken/index.html");
+    assert!(report.contains("own.rs does not compile, so it was left out"), "{report}");
+    assert!(report.contains("counter.rs does not compile, so the starter"), "{report}");
 }
 
 #[test]

@@ -1,9 +1,12 @@
 //! Tests which of an instructor's files reach students, and that a starter names its commit.
 
-use crate::fixture::Fixture;
+use crate::fixture::{self, Fixture};
 use std::fs;
 
 const SOLUTION: &str = "01-counter/src/counter.rs";
+
+/// The commands that write files for students, without their last argument, which is the output.
+const PUBLISHING: [&str; 3] = ["starter", "book --out", "grade --package classroom50 --lab 01 --out"];
 
 #[test]
 fn copy_of_a_solution_is_refused() {
@@ -20,12 +23,7 @@ fn copy_of_a_solution_is_refused() {
     ] {
         fs::write(course.path(path), bytes).unwrap();
 
-        for command in ["starter", "book --out", "grade --package classroom50 --lab 01 --out"] {
-            let arguments: Vec<&str> = command.split(' ').chain(["target/out"]).collect();
-            fs::create_dir_all(course.path("target")).unwrap();
-            course.course(&arguments).expect_usage_error(&[path]);
-            assert!(!course.path("target/out").exists(), "{command}");
-        }
+        expect_refusals(&course, &PUBLISHING, path);
         course.update(&student).expect_usage_error(&[path]);
         course.course(&["check", "01"]).expect(1, &[path, "1 problem"]);
         course.course(&["book", "--solutions"]).expect(0, &[]);
@@ -36,7 +34,7 @@ fn copy_of_a_solution_is_refused() {
 }
 
 #[test]
-fn ignored_files_are_omitted_and_untracked_ones_are_named() {
+fn ignored_files_are_omitted() {
     let course = Fixture::new();
     let student = course.starter();
     course.write(".gitignore", "/target\n*.old\ndrafts/\n");
@@ -46,21 +44,69 @@ fn ignored_files_are_omitted_and_untracked_ones_are_named() {
     for path in ignored {
         course.write(path, &course.read(SOLUTION));
     }
-    course.write("01-counter/exam für 2027.toml", "");
     course.write("private.txt", "");
 
     let update = course.update(&student);
     course.course(&["book"]).expect(0, &[]);
 
     update.expect(0, &[]);
-    assert!(update.stderr.contains("track:\n  01-counter/exam für 2027.toml\nnext"), "{}", update.stderr);
     for path in ignored {
         assert!(!student.path(path).exists(), "{path}");
     }
     assert!(!course.path("target/book/01-counter/notes.old.html").exists());
-    for check in [course.course(&["check"]), course.course(&["check", "01"])] {
-        assert!(check.expect(0, &[]).stderr.contains("01-counter/exam für 2027.toml"), "{}", check.stderr);
+}
+
+/// Asserts that each command which publishes files is refused with this `cause`, and writes nothing.
+#[track_caller]
+fn expect_refusals(course: &Fixture, commands: &[&str], cause: &str) {
+    fs::create_dir_all(course.path("target")).unwrap();
+    for command in commands {
+        let arguments: Vec<&str> = command.split(' ').chain(["target/out"]).collect();
+        course.course(&arguments).expect_usage_error(&[cause]);
+        assert!(!course.path("target/out").exists(), "{command}");
     }
+}
+
+#[test]
+fn untracked_file_is_refused() {
+    let course = Fixture::new();
+    let student = course.starter();
+    course.replace("01-counter/README.md", "## Outcomes", "[notes](<exam für 2027.txt>)\n## Outcomes");
+    course.commit();
+    let stray = "01-counter/exam für 2027.txt";
+    course.write(stray, "42");
+
+    expect_refusals(&course, &PUBLISHING, stray);
+    course.update(&student).expect_usage_error(&[stray, "git add", ".gitignore", "move it"]);
+
+    assert!(!student.path(stray).exists());
+    assert!(course.course(&["check", "01"]).expect(0, &[]).stderr.contains(stray));
+    course.course(&["book", "--solutions"]).expect(0, &[]);
+    fixture::shell(course.root(), "git add 01-counter").expect(0, &[]);
+    course.update(&student).expect(0, &[]);
+}
+
+#[test]
+fn untracked_source_of_a_generated_file_is_refused() {
+    for path in ["01-counter/bugs/exam.patch", "course/src/teach/starter/agents_template.md"] {
+        let course = Fixture::new();
+        course.commit();
+
+        course.write(path, &fixture::patch("X1", "part_a_counts"));
+
+        expect_refusals(&course, &["starter"], path);
+    }
+}
+
+#[test]
+fn nothing_is_published_if_git_fails() {
+    let course = Fixture::new();
+    course.commit();
+
+    course.write(".git/index", "damaged");
+
+    expect_refusals(&course, &PUBLISHING, "git cannot list");
+    course.course(&["check", "01"]).expect(0, &[]);
 }
 
 #[test]

@@ -101,6 +101,11 @@ pub fn paths(lab: &Path) -> Result<Vec<PathBuf>> {
     tree::listed(&lab.join("bugs"), "patch")
 }
 
+/// Returns the path from the workspace's root of one of the [`paths`] of `lab`.
+pub fn in_workspace(lab: &Lab, path: &Path) -> String {
+    lab.file(&format!("bugs/{}", path.file_name().unwrap_or_default().display()))
+}
+
 /// Parses all wrong solutions of a lab, and sorts them by identifier.
 pub fn all(lab: &Path) -> Result<Vec<Bug>> {
     let mut bugs = patch::read_all(&lab.join("bugs"), Bug::parse)?;

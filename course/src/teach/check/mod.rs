@@ -134,9 +134,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     // A course from which no starter can be generated has a finding.
     if !labs.is_empty()
-        && let Ok((_, starter)) = derive_for_students(workspace, &folders, &Solved::new(), None)
+        && let Ok((labs, starter)) = derive_for_students(workspace, &folders, &Solved::new(), None)
+        && let Err(refusal) = strays::refuse_untracked(workspace, &strays::sources(&labs, &starter)?)
     {
-        strays::name_untracked(workspace, starter.keys());
+        simnet::text::warn(format_args!("warning: {refusal}"));
     }
 
     if args.starter && folders.is_empty() {

@@ -1,5 +1,6 @@
 //! Grades the submissions of one run in parallel, and reuses the stored results that are still valid.
 
+use super::arrival::Arrival;
 use super::download::upload::Upload;
 use super::execution::worker::Worker;
 use super::gradebook::Gradebook;
@@ -27,7 +28,7 @@ const MAX_EXPORTS: usize = 10;
 /// The submissions of a class, and the settings for grading them.
 pub struct Batch<'a> {
     /// One upload per student.
-    pub class_uploads: &'a [Upload],
+    pub arrivals: &'a [Arrival],
     /// The parts that are graded.
     pub selection: &'a Selection,
     /// The starter's files, as they were handed out.
@@ -61,11 +62,12 @@ impl Batch<'_> {
     /// class may lack the latest results, until the caller or the next run rewrites them.
     pub fn grade<'b>(&self, workers: &[Worker], book: Gradebook<'b>) -> Result<Gradebook<'b>> {
         let progress = Mutex::new(Progress { book, done: 0, unexported: 0 });
-        running::parallel_map(workers, self.class_uploads, |worker, upload| {
+        running::parallel_map(workers, self.arrivals, |worker, arrival| {
+            let upload = &arrival.upload;
             let earlier = results::stored_score(self.out, &upload.student);
             let graded = match worker {
-                Worker::Unavailable(_) => self.grade_one(upload, worker),
-                _ => fault::with_retries(&upload.student, || self.grade_one(upload, worker)),
+                Worker::Unavailable(_) => self.grade_one(arrival, worker),
+                _ => fault::with_retries(&upload.student, || self.grade_one(arrival, worker)),
             };
             let Progress { book, done, unexported } =
                 &mut *progress.lock().expect("a grading thread panicked");
@@ -73,7 +75,7 @@ impl Batch<'_> {
             if !matches!(graded, Ok((_, true))) {
                 *unexported += 1;
             }
-            let count = format!("({done} of {})", self.class_uploads.len());
+            let count = format!("({done} of {})", self.arrivals.len());
             match graded {
                 Ok((score, cached)) => {
                     let verb = match (score.open_doubts(), cached) {
@@ -111,7 +113,7 @@ impl Batch<'_> {
                 }
             }
 
-            if *unexported >= self.class_uploads.len().div_ceil(MAX_EXPORTS) {
+            if *unexported >= self.arrivals.len().div_ceil(MAX_EXPORTS) {
                 *unexported = 0;
                 class_files::class(self.out, book, &book.rows())?;
             }
@@ -122,10 +124,10 @@ impl Batch<'_> {
 
     /// Grades one submission unless a stored result is still valid. Returns the score, and whether it was
     /// reused. Every error is a fault of the machine.
-    fn grade_one(&self, upload: &Upload, worker: &Worker) -> Result<(SubmissionScore, bool)> {
+    fn grade_one(&self, arrival: &Arrival, worker: &Worker) -> Result<(SubmissionScore, bool)> {
+        let upload = &arrival.upload;
         let name = upload.student.as_str();
-        let (mut submission, design) = submissions::read_for_grading(upload, self.selection, self.given)?;
-        submission.note_missing_files(self.selection);
+        let (submission, design) = arrival.read(self.selection, self.given)?;
         let digest = reuse::result_digest(self.setup_digest, upload, &submission);
 
         let folder = results::student_dir(self.out, name);
@@ -133,7 +135,11 @@ impl Batch<'_> {
         let is_accepted = self.is_accepted(upload, &submission, earlier.as_ref());
         // An upload that arrived in another way is still returned through the student's submission in Canvas.
         let same_student = earlier.as_ref().filter(|earlier| earlier.key() == upload.key());
-        let attachment = upload.attachment().or_else(|| same_student?.attachment.clone());
+        let mut attachment = upload.attachment();
+        if arrival.origin.attachment_id.is_none() {
+            let stored = same_student.and_then(|earlier| earlier.attachment.clone());
+            attachment = attachment.into_iter().chain(stored).max_by_key(|attachment| attachment.id);
+        }
 
         let cached = earlier.filter(|earlier| reuse::is_reusable(earlier, upload, &digest));
         let is_cached = cached.is_some();
@@ -156,6 +162,7 @@ impl Batch<'_> {
         }
         score.design = design;
         score.attachment = attachment;
+        score.origin = Some(arrival.origin.clone());
         reuse::record_doubts(&mut score, &submission, is_accepted);
         results::student(&folder, self.selection, &score)?;
         Ok((score, is_cached))

@@ -1,6 +1,7 @@
 //! `cargo course grade`: grades a directory of submissions.
 //!
-//! `reuse.rs` finds the uploads that have no valid result, and `batch.rs` takes each through these steps.
+//! `arrival.rs` compares each upload with the student's earlier ones, `reuse.rs` finds those that have no valid result,
+//! and `batch.rs` takes each through these steps.
 //! A directory imports only from those below it in the table.
 //!
 //! | directory | contents |
@@ -16,6 +17,7 @@
 //! | `platform/` | accounts, the roster and points |
 
 pub(crate) mod args;
+mod arrival;
 mod batch;
 pub mod class;
 mod class_files;
@@ -37,6 +39,7 @@ use crate::tree::Tree;
 use crate::workspace::selection::Selection;
 use anyhow::{Context, Result, bail};
 use args::Args;
+use arrival::Arrival;
 use batch::Batch;
 use course_run::lab::{self, Lab, Practical};
 use course_run::limits::{self, Clock};
@@ -44,17 +47,19 @@ use course_run::workspace::{Workspace, files};
 use course_run::{running, show};
 use download::identify::KnownClass;
 use download::upload::{self, Upload, UploadedFile};
-use download::uploads;
+use download::uploads::{self, Download};
 use execution::setup::{self, Setup, Starters};
 use execution::slot::Slot;
 use execution::unsandboxed::{self, Unsandboxed};
 use execution::worker::Worker;
-use execution::{plan, seeds, time_limits};
+use execution::{flatc, plan, seeds, time_limits};
 use gradebook::{Gradebook, replaced, titles};
 use hashing::digest;
 use isolation::confine::{Isolation, is_root};
+use isolation::kernel;
 #[cfg(target_os = "linux")]
 use isolation::sandbox;
+use platform::account;
 use platform::roster::Roster;
 use scores::score::FORMAT;
 use scores::standard::Standard;
@@ -96,6 +101,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     if args.package.is_some() {
         return package::write(args, workspace);
     }
+    results::links::refuse_below(&args.out)?;
     let lock = lock_results(&args.out)?;
     replaced::finish_move(&args.out)?;
     let Some(submissions) = &args.submissions else { return update_results(args, workspace) };
@@ -120,10 +126,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(selection) => replaced::locate(&args.out, &selection),
         None => args.out.clone(),
     };
-    let known = known_class(workspace)?.with_students(&earlier, roster.as_ref());
+    // `Gradebook::open` reports a saved roster that cannot be read, if it belongs to these results.
+    let known_roster = gradebook::read_roster(&earlier, roster.clone()).unwrap_or_default();
+    let known = known_class(workspace)?.with_students(&earlier, known_roster.as_ref());
     let mut download = uploads::all(submissions, &known)?;
+    ensure_students_are_named(&download, workspace)?;
     let selection = choose_selection(args, workspace, &download.uploads)?;
     ensure_right_isolation(args, &selection)?;
+    flatc::ensure_sound(&selection.lab)?;
     let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
     let standard = Standard::current(workspace, &selection, args, first_seed)?;
     let mut book = open_gradebook(
@@ -152,13 +162,23 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 
     // This precedes the build, which can take minutes, and can fail or be interrupted.
-    let changed = reuse::changed_uploads(&book, &starters.given, &batch_digest);
-    running::without_interruption(|| mark_as_not_graded(&changed, &mut book, &args.out))?;
+    let mut arrivals = Vec::new();
+    let mut changed = Vec::new();
+    for (number, upload) in (1..).zip(&book.uploads) {
+        warn(format_args!("{:>12} {}, upload {number}/{}", "Reading", upload.student, book.uploads.len()));
+        let arrival = Arrival::new(upload, &book, &starters.given);
+        if !reuse::is_current(&arrival, &book, &starters.given, &batch_digest) {
+            changed.push(upload.clone());
+        }
+        arrivals.push(arrival);
+    }
+    running::without_interruption(|| {
+        begin_grading(&arrivals, &changed, &download.missing, &mut book, &args.out)
+    })?;
 
-    let class_uploads = book.uploads.clone();
     let given = starters.given.clone();
     let batch = Batch {
-        class_uploads: &class_uploads,
+        arrivals: &arrivals,
         selection: &selection,
         given: &given,
         first_seed,
@@ -182,7 +202,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         time_limits::set(&mut grader, &solution, args);
 
         let mut workers = Vec::new();
-        for number in 0..args.jobs() {
+        let jobs = if kernel::shares_thread_limit() { 1 } else { args.jobs() };
+        for number in 0..jobs {
             workers.push(Worker::Sandboxed(&grader, Slot::new(&setup.base, number, grader.isolation)?));
         }
         (
@@ -230,14 +251,58 @@ fn missing_software(selection: &Selection) -> Result<Option<String>> {
     Ok(Some(unmet.to_string()))
 }
 
-/// Makes the first change of a run: marks the `changed` uploads, and takes their old scores out of the class's files.
-fn mark_as_not_graded(changed: &[Upload], book: &mut Gradebook, out: &Path) -> Result<()> {
+/// Makes the first change of a run: marks the `changed` uploads and the `missing` ones as not graded, takes their old
+/// scores out of the class's files, and adds the `arrivals` to their students' histories.
+fn begin_grading(
+    arrivals: &[Arrival],
+    changed: &[Upload],
+    missing: &[Upload],
+    book: &mut Gradebook,
+    out: &Path,
+) -> Result<()> {
     running::set_interruption_note(None);
     book.prepare_results()?;
     for upload in changed {
         book.mark_waiting(upload)?;
     }
+    for upload in missing {
+        book.mark_missing(upload)?;
+    }
+    for arrival in arrivals {
+        arrival.history.write(&results::student_dir(out, &arrival.upload.student))?;
+    }
     class_files::class(out, book, &book.rows())
+}
+
+/// Fails if the name of an upload does not show whose it is.
+fn ensure_students_are_named(download: &Download, workspace: &Workspace) -> Result<()> {
+    if let Some(file) = download.ambiguous.first() {
+        let readings: Vec<String> = account::readings(file)
+            .iter()
+            .map(|reading| format!("`{}` with the ID {}", reading.account.name, reading.account.id))
+            .collect();
+        bail!(
+            "{file} may be the upload of {}; next: pass a --roster that lists the student, or Canvas's group export if a group submitted it, or remove the `_` between the number and the rest of the group's or the file's name",
+            readings.join(", or of ")
+        );
+    }
+
+    // `submit` names its archive after the lab.
+    let mut archive_names = Vec::new();
+    for lab in lab::all(workspace)? {
+        archive_names.extend(lab.practical_package().map(|package| package.folder.file_stem()));
+        archive_names.push(lab.folder.file_stem());
+    }
+    for upload in download.uploads.iter().filter(|upload| upload.account.is_none()) {
+        let (name, _) = upload::numbered(&upload.student);
+        if archive_names.iter().any(|archive| archive == name) {
+            bail!(
+                "{} is named after a lab, so its student is unknown; next: name it after the student, as in anna.zip, or move it away if it is no submission",
+                upload.files[0].name
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Keeps other runs out of the existing results in `out`, until the returned file is closed.

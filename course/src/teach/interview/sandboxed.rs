@@ -67,6 +67,10 @@ struct Checker<'a> {
 }
 
 impl Compile for Checker<'_> {
+    fn is_in_starter(&self, file: &str) -> bool {
+        self.grader.starter.contains_key(&self.grader.lab.file(file))
+    }
+
     fn compile(&self, files: &Files, _only_check: bool) -> Result<Vec<CompileError>> {
         self.last_checked.replace(files.clone());
         compile(self.grader, self.slot, &self.grader.sources(files.iter()), true)

@@ -4,6 +4,7 @@
 use crate::feedback::mistakes::Mistake;
 use crate::teach::bugs::bug;
 use crate::teach::starter::regions::{self, Region};
+use crate::teach::starter::strays::Untracked;
 use crate::teach::starter::whole_file;
 use crate::workspace::tasks::{self, Task};
 use course_run::lab::Lab;
@@ -57,8 +58,14 @@ fn tasks_in_file(file: &str, text: &str, stub: impl Fn() -> String) -> Vec<Task>
 /// Mistakes in whole-file tasks are left out. They are stated in terms of the reference solution's design, so the
 /// same failure says nothing about a student's.
 pub fn mistakes(lab: &Lab) -> Vec<Mistake> {
+    mistakes_without(lab, &Untracked::default())
+}
+
+/// Like [`mistakes`], but leaves out the `ignored` patches.
+pub fn mistakes_without(lab: &Lab, ignored: &Untracked) -> Vec<Mistake> {
     let designed: Vec<String> = whole_file::files(lab).keys().map(|file| lab.file(file)).collect();
     let mut bugs = bug::all(&lab.folder.path).unwrap_or_default();
+    bugs.retain(|bug| !ignored.contains(&bug::in_workspace(lab, &bug.path)));
     bugs.retain(|bug| !designed.iter().any(|file| bug.files.contains(file)));
 
     let whole_files = whole_file::files(&lab.with_practical());

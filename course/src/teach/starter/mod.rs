@@ -66,9 +66,9 @@ pub struct Args {
     /// (repeatable)
     #[arg(long, value_name = "LAB[:PARTS]")]
     solved: Vec<String>,
-    /// Copy the student's files, including those of a practical, from this workspace into the starter; missing files keep their
-    /// `todo!()`s
-    #[arg(long, value_name = "DIR", requires = "lab")]
+    /// Copy the student's files, including those of a practical, from this workspace or archive into the starter; missing
+    /// files keep their `todo!()`s
+    #[arg(long, value_name = "PATH", requires = "lab")]
     submission: Option<PathBuf>,
 }
 
@@ -155,7 +155,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let (labs, mut tree) = derive_for_students(workspace, &requested, &solved, route.as_ref())?;
     ensure_solved_labs_included(&solved, &labs)?;
     warn_about_unsolved_dependencies(workspace, &solved, &labs, route.as_ref())?;
-    strays::name_untracked(workspace, tree.keys());
+    strays::refuse_untracked(workspace, &strays::sources(&labs, &tree)?)?;
     dead_links::name_unexpected(workspace, &tree);
 
     let count = tree.len();
@@ -412,7 +412,7 @@ pub fn derive_for_students(
     // Students add their own lines at the end.
     attributes.bytes.splice(0..0, format!("/{COMMIT_FILE} merge=union\n\n").into_bytes());
     let template = workspace.root.join(AGENTS_TEMPLATE);
-    if template.is_file() {
+    if template.is_file() && !ignored.contains(AGENTS_TEMPLATE) {
         tree.insert("AGENTS.md".to_owned(), tree::read_file(&template)?);
     }
     Ok((labs, tree))
@@ -461,7 +461,8 @@ fn derive_with(
     tree.extend(tree::read_existing(&workspace.root, EDITOR_FILES)?);
     tree.retain(|path, _| !ignored.contains(path));
     for lab in labs.iter().chain(primer) {
-        if let Some(path) = lab.student_paths().find(|path| ignored.contains(path)) {
+        if let Some(path) = lab.student_paths().chain(strays::stubs(lab)).find(|path| ignored.contains(path))
+        {
             bail!(
                 "students need {path}, but git ignores it; next: add it to git, or leave its lab out with --lab"
             );
@@ -469,10 +470,10 @@ fn derive_with(
     }
 
     for lab in &labs {
-        remove_solution(lab, solved, &mut tree)?;
+        remove_solution(lab, solved, ignored, &mut tree)?;
     }
     if let Some(primer) = primer {
-        remove_solution(primer, solved, &mut tree)?;
+        remove_solution(primer, solved, ignored, &mut tree)?;
         // Otherwise, an exercise that does not compile would stop a plain `cargo test` of the labs.
         manifest::edit(&mut tree, manifest::ROOT, |root| {
             manifest::remove_default_member(root, primer::NAME)
@@ -541,7 +542,7 @@ fn remove_unused_simtest(tree: &mut Tree) -> Result<()> {
 
 /// Removes a lab's wrong solutions, variants and exam questions, and replaces its regions with `todo!()`s, except in
 /// the `solved` parts.
-fn remove_solution(lab: &Lab, solved: &Solved, tree: &mut Tree) -> Result<()> {
+fn remove_solution(lab: &Lab, solved: &Solved, ignored: &Untracked, tree: &mut Tree) -> Result<()> {
     let lab = &lab.with_practical();
     let name = &lab.folder.name;
     tree.retain(|path, _| !is_for_instructors(path));
@@ -560,7 +561,8 @@ fn remove_solution(lab: &Lab, solved: &Solved, tree: &mut Tree) -> Result<()> {
     // Store the task list and the known mistakes for the hints, because neither can be derived once the
     // solutions are removed.
     let tasks = serde_json::to_string_pretty(&hint_data::tasks(lab))?;
-    let mistakes = mistakes::rot13(&serde_json::to_string_pretty(&hint_data::mistakes(lab))?);
+    let mistakes =
+        mistakes::rot13(&serde_json::to_string_pretty(&hint_data::mistakes_without(lab, ignored))?);
     tree.insert(format!("{name}/{}", tasks::FILE), (tasks + "\n").into());
     tree.insert(format!("{name}/{}", mistakes::FILE), (mistakes + "\n").into());
 
@@ -620,7 +622,7 @@ fn crate_roots_of(practical: &Practical) -> Vec<String> {
     roots
 }
 
-/// Replaces the starter's files with those submitted in `dir`, and returns the student files that are
+/// Replaces the starter's files with those in the workspace or archive `folder`, and returns the student files that are
 /// missing.
 fn apply_submission(
     folder: &Path,
@@ -632,8 +634,8 @@ fn apply_submission(
     let mut missing = Vec::new();
     for lab in labs.iter().filter(|lab| requested.contains(&lab.folder)) {
         let name = &lab.folder.name;
-        if !folder.join(name).is_dir() {
-            bail!("{} has no directory {name}; expected a student's workspace", folder.display());
+        if !folder.is_file() && !folder.join(name).is_dir() {
+            bail!("{} has no directory {name}; expected a student's workspace or archive", folder.display());
         }
         for package in [lab.clone()].into_iter().chain(lab.practical_package()) {
             for (file, bytes) in super::grade::accepted_files(folder, &package, tree) {
@@ -641,6 +643,12 @@ fn apply_submission(
                 submitted.insert(package.file(&file));
                 tree.insert(package.file(&file), tree::File { bytes, executable });
             }
+        }
+        if folder.is_file() && !submitted.iter().any(|path| path.starts_with(&lab.file(""))) {
+            bail!(
+                "no file of {name} can be read from {}; expected the archive of `cargo course submit`, or a student's workspace",
+                folder.display()
+            );
         }
         missing.extend(lab.with_practical().student_paths().filter(|path| !submitted.contains(path)));
     }

@@ -1,32 +1,38 @@
 //! Keeps an instructor's stray files, such as a backup of a solution, from reaching students.
 
-use super::{is_for_instructors, regions, whole_file};
-use crate::tree;
-use crate::workspace::git::git;
-use anyhow::{Result, ensure};
+use super::{AGENTS_TEMPLATE, is_for_instructors, manifest, regions, whole_file};
+use crate::teach::bugs::bug;
+use crate::tree::{self, Tree};
+use anyhow::{Context, Result, bail, ensure};
 use course_run::lab::{self, Lab, primer};
 use course_run::workspace::Workspace;
 use simnet::text::warn;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// What to do about a [`Marker`].
 pub const REMEDY: &str = "delete the file, or move it out of the lab";
 
-/// Files and directories that git does not track. There are none unless the course's root is a repository's top level.
+/// The most files that an error lists.
+const MAX_LISTED: usize = 20;
+
+/// Files and directories that git does not track. There are none unless the course is in a repository.
 #[derive(Default)]
 pub struct Untracked(BTreeSet<PathBuf>);
 
 impl Untracked {
-    /// Returns those that git ignores.
+    /// Returns those that git ignores. There are none if git fails, which [`refuse_untracked`] reports.
     pub fn ignored(workspace: &Workspace) -> Self {
         Self::list(workspace, &["--ignored", "--directory"]).unwrap_or_default()
     }
 
-    fn list(workspace: &Workspace, flags: &[&str]) -> Option<Self> {
-        let listing =
-            git(workspace, &[&["ls-files", "-z", "--others", "--exclude-standard"], flags].concat())?;
-        Some(Untracked(listing.split_terminator('\0').map(PathBuf::from).collect()))
+    fn list(workspace: &Workspace, flags: &[&str]) -> Result<Self> {
+        if !is_in_repository(workspace)? {
+            return Ok(Untracked::default());
+        }
+        let listing = ls_files(workspace, &[&["--others", "--exclude-standard"], flags].concat())?;
+        Ok(Untracked(listing.split_terminator('\0').map(PathBuf::from).collect()))
     }
 
     /// Whether `path`, relative to the course's root, is one of the files, or is in one of the directories.
@@ -35,26 +41,69 @@ impl Untracked {
     }
 }
 
-/// Warns about each of the files that are `handed_out` which git neither tracks nor ignores.
-pub fn name_untracked<'a>(workspace: &Workspace, handed_out: impl IntoIterator<Item = &'a String>) {
-    let Some(untracked) = Untracked::list(workspace, &[]) else {
-        if workspace.root.join(".git").exists() {
-            warn(
-                "warning: git cannot list the course's files, so students also get the ignored ones; next: git status",
-            );
+/// Whether the course is the top level of a repository, or a directory that an enclosing repository tracks.
+fn is_in_repository(workspace: &Workspace) -> Result<bool> {
+    match workspace.root.ancestors().position(|dir| dir.join(".git").exists()) {
+        None => Ok(false),
+        Some(0) => Ok(true),
+        Some(_) => Ok(!ls_files(workspace, &[manifest::ROOT])?.is_empty()),
+    }
+}
+
+fn ls_files(workspace: &Workspace, arguments: &[&str]) -> Result<String> {
+    let mut git = Command::new("git");
+    git.current_dir(&workspace.root).args(["ls-files", "-z"]).args(arguments);
+    let output = git.output().context("cannot run `git`")?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns the files of the course from which the `starter` with these `labs` was made.
+pub fn sources(labs: &[Lab], starter: &Tree) -> Result<BTreeSet<String>> {
+    let mut sources: BTreeSet<String> = starter.keys().cloned().collect();
+    sources.remove("README.md");
+    if sources.remove("AGENTS.md") {
+        sources.insert(AGENTS_TEMPLATE.to_owned());
+    }
+    for lab in labs {
+        sources.extend(stubs(lab));
+        // The hints quote the headers of the wrong solutions.
+        for path in bug::paths(&lab.folder.path)? {
+            sources.insert(bug::in_workspace(lab, &path));
         }
-        return;
+    }
+    Ok(sources)
+}
+
+/// Returns the paths of the stubs that students get for the whole-file tasks of `lab`.
+pub fn stubs(lab: &Lab) -> Vec<String> {
+    let files = whole_file::files(&lab.with_practical()).into_keys();
+    let stubs = files.map(|file| format!("{}/{file}", whole_file::STUB_DIR));
+    stubs.filter(|stub| lab.folder.path.join(stub).is_file()).map(|stub| lab.file(&stub)).collect()
+}
+
+/// Fails if git neither tracks nor ignores one of the files that would be `published`, or if git fails.
+pub fn refuse_untracked(workspace: &Workspace, published: &BTreeSet<String>) -> Result<()> {
+    let untracked = match Untracked::list(workspace, &[]) {
+        Ok(untracked) => untracked,
+        Err(error) => bail!(
+            "git cannot list the course's files, so nothing can be published: {error:#}\nnext: make `git status` work in {}",
+            workspace.root.display()
+        ),
     };
 
-    let mut paths: Vec<&str> = handed_out.into_iter().map(String::as_str).collect();
-    paths.retain(|path| untracked.contains(path));
-    if !paths.is_empty() {
-        warn(format_args!(
-            "warning: students get these files, which git does not track:\n  {}\n\
-             next: commit them; or remove or ignore them, and write the students' files again before you publish",
-            paths.join("\n  ")
-        ));
+    let mut paths: Vec<String> = published.iter().filter(|path| untracked.contains(path)).cloned().collect();
+    if paths.len() > MAX_LISTED {
+        let rest = paths.split_off(MAX_LISTED);
+        paths.push(format!("and {} more", rest.len()));
     }
+    ensure!(
+        paths.is_empty(),
+        "nothing can be published, because students would get these files, which git does not track:\n  {}\n\
+         next: for each one, run `git add` if it is for students; otherwise list it in .gitignore, or move it out of the course",
+        paths.join("\n  ")
+    );
+    Ok(())
 }
 
 /// The first solution marker in a file that students would get as it is.
@@ -124,8 +173,8 @@ pub fn refuse_stray_solutions(workspace: &Workspace) -> Result<()> {
     refuse_markers(workspace, &labs, &Untracked::ignored(workspace))
 }
 
-/// Removes the ignored files from the `paths` of a book, and names them and the other untracked ones.
-pub fn omit_ignored(workspace: &Workspace, paths: &mut BTreeSet<String>) {
+/// Removes the ignored files from the `paths` of a book, and names them. Fails if git does not track another one.
+pub fn omit_ignored(workspace: &Workspace, paths: &mut BTreeSet<String>) -> Result<()> {
     let ignored = Untracked::ignored(workspace);
     for path in paths.iter().filter(|path| ignored.contains(path)) {
         warn(format_args!(
@@ -133,5 +182,5 @@ pub fn omit_ignored(workspace: &Workspace, paths: &mut BTreeSet<String>) {
         ));
     }
     paths.retain(|path| !ignored.contains(path));
-    name_untracked(workspace, paths.iter());
+    refuse_untracked(workspace, paths)
 }

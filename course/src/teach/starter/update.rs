@@ -76,7 +76,7 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
         starter::derive_for_students(workspace, &requested, &all_solved, route.as_ref())?;
     starter::ensure_solved_labs_included(&all_solved, &labs)?;
     starter::warn_about_unsolved_dependencies(workspace, &all_solved, &labs, route.as_ref())?;
-    strays::name_untracked(workspace, tree.keys());
+    strays::refuse_untracked(workspace, &strays::sources(&labs, &tree)?)?;
     dead_links::name_unexpected(workspace, &tree);
     if assigned_labs.len() == labs.len() {
         assigned_labs.clear();

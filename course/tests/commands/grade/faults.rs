@@ -164,7 +164,9 @@ fn a_compiler_that_is_always_killed_leaves_no_score_until_the_command_is_repeate
     for file in ["canvas.csv", "tests.csv", "junit.xml"] {
         assert!(class.result(file).contains("ada") && !class.result(file).contains("ben"), "{file}");
     }
-    let files: Vec<_> = fs::read_dir(class.path("results/students/ben_1002")).unwrap().flatten().collect();
+    let mut files: Vec<_> =
+        fs::read_dir(class.path("results/students/ben_1002")).unwrap().flatten().collect();
+    files.retain(|file| file.file_name() != "uploads");
     assert!(files.len() == 1 && files[0].file_name() == "not-graded.json", "{files:?}");
 
     class.grade(&["--lab", "1", "--limit", "60"]).expect(0, &["2 submissions"]);

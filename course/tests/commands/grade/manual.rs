@@ -35,9 +35,7 @@ fn report_shows_the_design_with_the_rubric_and_the_manual_points() {
     fs::write(&manual, "student,design/4\nanna,3\nanne,1\n").unwrap();
     class.course.course(&arguments).expect_usage_error(&["line 3: `anne` matches no student"]);
     fs::write(&manual, "student,design/4,comment\nanna,1,\"Late\nbut, good\ncy,2,copied\"\n").unwrap();
-    let warnings = class.course.course(&arguments).expect(0, &[]).stderr.clone();
-    assert!(warnings.contains("line 4 of") && warnings.contains("a row for `cy`"), "{warnings}");
-    assert_eq!(warnings.matches("looks like a row").count(), 1, "{warnings}");
+    class.course.course(&arguments).expect_usage_error(&["line 4: this row for `cy`"]);
     fs::write(&manual, "\u{feff}student;design/4;comment\r\nanna;3,5;<b>Good\r\n").unwrap();
     class.course.course(&arguments).expect(0, &["total/10", "9.5"]);
 

@@ -5,18 +5,18 @@ use std::fs;
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
-fn changed_or_shared_title_gets_a_warning() {
+fn shared_title_is_refused_and_a_changed_one_is_named() {
     require_sandbox();
     let class = Class::new();
     class.submit(&format!("ada/{FILE}"), &class.course.read(FILE));
     class.grade(&["--lab", "1:a-a", "--assignment", "Week 1"]).expect(0, &[]);
 
-    let shared = class.grade(&["--lab", "1:b-b", "--assignment", "Week 1"]).stderr;
+    let shared = class.grade(&["--lab", "1:b-b", "--assignment", "Week 1"]);
     let changed =
         class.course.course(&["grade", "--assignment", "Week 2", "--out", &class.path("results")]).stderr;
 
-    assert!(shared.contains("`Week 1` was also graded as lab 01:a-a"), "{shared}");
-    assert!(changed.contains("01:b-b were for `Week 1`, and are now exported for `Week 2`"), "{changed}");
+    shared.expect_usage_error(&["`Week 1` was also graded as lab 01:a-a"]);
+    assert!(changed.contains("01:a-a were for `Week 1`, and are now exported for `Week 2`"), "{changed}");
 }
 
 #[test]

@@ -151,6 +151,20 @@ fn doubtful_upload_is_exported_only_while_it_is_accepted() {
     assert!(class.result("canvas.csv").contains("ada,1001,,1\n"));
 }
 
+#[test]
+fn starter_takes_a_submitted_archive() {
+    let class = Class::new();
+    let archive = class.path("anna.zip");
+    let arguments = ["starter", &class.path("anna"), "--lab", "01", "--submission", &archive];
+
+    fs::write(&archive, zipped(&[("notes.txt", b"")])).unwrap();
+    class.course.course(&arguments).expect_usage_error(&["no file of 01-counter can be read from"]);
+
+    fs::write(&archive, zipped(&[(FILE, b"// mine\n")])).unwrap();
+    class.course.course(&arguments).expect(0, &[]);
+    assert_eq!(fs::read_to_string(class.path(&format!("anna/{FILE}"))).unwrap(), "// mine\n");
+}
+
 /// Returns a zip archive of these files.
 fn zipped(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));

@@ -4,7 +4,7 @@
 
 use super::points::{TESTS_FILE, course, submit};
 use super::{CODE_FILE, INSTALLED, SCHEMA_FILE, TODO};
-use crate::fixture::{CommandOutput, Fixture};
+use crate::fixture::{self, CommandOutput, Fixture};
 
 fn grade(course: &Fixture, flags: &[&str]) -> CommandOutput {
     course.course(&[&["grade", "class", "--lab", "01:practical", "--out", "results"], flags].concat())
@@ -24,6 +24,23 @@ fn no_sandbox_is_required_exactly_if_a_test_with_points_needs_it() {
     course(3)
         .course(&["grade", "class", "--lab", "01", "--no-sandbox", "--out", "results"])
         .expect_usage_error(&["--no-sandbox is refused"]);
+}
+
+#[test]
+fn flatc_2_is_refused() {
+    let course = course(3);
+    let sheet = course.read("01-counter/lab.toml").replace("needs.tool", "needs.flatc");
+    course.write("01-counter/lab.toml", &sheet.replace("[\"tool\"]", "[\"flatc\"]"));
+    course.write(&format!("class/ada/{CODE_FILE}"), "");
+    course.write("bin/flatc", "");
+    fixture::write_script(&course.path("bin/flatc"), "#!/bin/sh\necho flatc version 2.0.8\n");
+    let path = format!("{}:{}", course.path("bin").display(), std::env::var("PATH").unwrap());
+
+    let mut grade =
+        fixture::command(course.root(), &["grade", "class", "--lab", "01:practical", "--out", "results"]);
+
+    fixture::output_of(grade.env("PATH", path)).expect_usage_error(&["forge its points", "conda-forge"]);
+    assert!(!course.path("results").exists());
 }
 
 #[test]

@@ -24,6 +24,8 @@ pub struct KnownClass {
     names: BTreeMap<(Platform, String), Vec<String>>,
     /// The [normalized](account::normalized) names of the rows in earlier results.
     pub rows: Vec<String>,
+    /// The roster of this run or of an earlier one.
+    roster: Option<Roster>,
     /// The false Canvas accounts in the names of those rows, such as `lab_7` in `lab_7_1001_anna`.
     false_accounts: BTreeSet<String>,
 }
@@ -39,6 +41,7 @@ impl KnownClass {
         for member in roster.iter().flat_map(|roster| &roster.members) {
             self.add_account(&member.account);
         }
+        self.roster = roster.cloned();
 
         let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
         for row in ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten() {
@@ -61,6 +64,43 @@ impl KnownClass {
         self.names.entry((account.platform, account.id.clone())).or_default().push(account.name.clone());
     }
 
+    /// Whether `name` is that of a row, or of a student or a group on the roster.
+    pub fn has_student(&self, name: &str) -> bool {
+        self.rows.contains(&account::normalized(name))
+            || self.roster.as_ref().is_some_and(|roster| !roster.owners(name, None).is_empty())
+    }
+
+    /// Returns the one of a file's `readings` that names a known group or student.
+    fn choose<'r>(&self, readings: &'r [DownloadName]) -> Option<&'r DownloadName> {
+        let Some(roster) = &self.roster else {
+            return readings.iter().find(|reading| self.confirms(&reading.account));
+        };
+
+        let mut of_student = None;
+        for reading in readings {
+            let account = &reading.account;
+            let owners = roster.owners(&account.label(), Some(account));
+            if roster.is_group(&account.name) {
+                let is_member = owners.iter().any(|owner| owner.account.id == account.id);
+                if is_member || roster.platform() != Platform::Canvas {
+                    return Some(reading);
+                }
+            } else if owners.iter().any(|owner| owner.may_be_called(&account.name)) {
+                of_student = of_student.or(Some(reading));
+            }
+        }
+        of_student
+    }
+
+    /// Whether the platform's `file` may belong to two accounts, and nothing shows which one is right.
+    pub fn is_ambiguous(&self, file: &str) -> bool {
+        let readings = account::readings(file);
+        let [first, second] = &readings[..] else { return false };
+        // The longer name comes first only if it ends in a number that is too short for an ID.
+        let has_group_number = first.account.name.len() > second.account.name.len();
+        !has_group_number && self.choose(&readings).is_none()
+    }
+
     /// Whether a known student has the ID of `account` and a matching name.
     fn confirms(&self, account: &Account) -> bool {
         let names = self.names.get(&(account.platform, account.id.clone()));
@@ -78,7 +118,8 @@ struct Entry<'a> {
 pub fn platform_names(listing: &[PathBuf], known: &KnownClass) -> BTreeMap<String, DownloadName> {
     let mut by_id: BTreeMap<StudentKey, Vec<Entry>> = BTreeMap::new();
     for path in listing {
-        if let Some(name) = account::parse(&name_of(path)) {
+        let readings = account::readings(&name_of(path));
+        if let Some(name) = known.choose(&readings).or(readings.first()).cloned() {
             let key = account::key(&name.account.label(), Some(&name.account));
             by_id.entry(key).or_default().push(Entry { path, name });
         }
@@ -119,7 +160,9 @@ fn are_in_conflict(one: &DownloadName, other: &DownloadName) -> bool {
 fn is_plausible(entries: &[Entry], classmates: usize, known: &KnownClass) -> bool {
     let account = &entries[0].name.account;
     let is_unmistakable = |entry: &Entry| entry.name.account.late || entry.name.file_id.is_none();
-    if entries.iter().any(is_unmistakable) || account.id.starts_with("anon_") || known.confirms(account) {
+    let is_known =
+        known.confirms(account) || known.roster.as_ref().is_some_and(|roster| roster.is_group(&account.name));
+    if entries.iter().any(is_unmistakable) || account.id.starts_with("anon_") || is_known {
         return true;
     }
     let files = entries.iter().map(|entry| stem(&entry.name)).collect::<BTreeSet<_>>().len();

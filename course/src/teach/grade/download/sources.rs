@@ -100,8 +100,10 @@ impl Age {
         let stem = archive::stem(&file.name).or_else(|| file.name.split('.').next()).unwrap_or_default();
         let (stem, number) = upload::repeated(stem);
         let modified = file.path.symlink_metadata().and_then(|metadata| metadata.modified());
+        let readings = account::readings(&name_of(&file.path));
+        let reading = readings.iter().find(|reading| reading.original == file.name).or(readings.first());
         Age {
-            file_id: account::parse(&name_of(&file.path)).and_then(|name| name.file_id),
+            file_id: reading.and_then(|reading| reading.file_id),
             stem: stem.to_owned(),
             number,
             modified: modified.unwrap_or(UNIX_EPOCH).duration_since(UNIX_EPOCH).unwrap_or_default(),

@@ -10,7 +10,6 @@ use crate::teach::grade::platform::account::{Account, Platform, Submitter};
 use crate::teach::grade::platform::roster::{self, Roster};
 use anyhow::{Context, Result};
 use serde::Deserialize;
-use simnet::text::warn;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -50,7 +49,8 @@ impl From<GradescopeSubmitter> for Submitter {
     }
 }
 
-/// Removes an index and the directories that it describes from `listing`, and returns their uploads.
+/// Removes an index and the directories that it describes from `listing`, and returns their uploads. An upload has
+/// no files if its directory is missing.
 pub fn take_uploads(listing: &mut Vec<PathBuf>) -> Result<Vec<Upload>> {
     if let Some(index) = take(listing, GRADESCOPE_INDEX) {
         return from_gradescope(&index, listing).with_context(|| {
@@ -87,9 +87,7 @@ fn from_gradescope(index: &Path, listing: &mut Vec<PathBuf>) -> Result<Vec<Uploa
         let student = format!("{}_{}", as_file_name(&account.name), as_file_name(&account.id));
         match take(listing, &dir) {
             Some(path) => uploads.push(upload(student, account, path)),
-            None => warn(format_args!(
-                "warning: {GRADESCOPE_INDEX} lists {dir} of {student}, which is not in the download"
-            )),
+            None => uploads.push(Upload { student, account: Some(account), files: Vec::new() }),
         }
     }
     Ok(uploads)

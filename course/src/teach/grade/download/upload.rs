@@ -38,17 +38,35 @@ impl Upload {
     pub fn attachment(&self) -> Option<Attachment> {
         let mut candidates = Vec::new();
         for file in &self.files {
-            if let Some(DownloadName { account, file_id: Some(id), original }) =
-                account::parse(&name_of(&file.path))
-                && self.key() == account::key(&account.label(), Some(&account))
-            {
-                candidates.push((file.attempt, Attachment { id, name: original }));
+            if let Some(attachment) = self.as_attachment(file) {
+                candidates.push((file.attempt, attachment));
             }
         }
         candidates.sort_by_key(|(attempt, file)| {
             (*attempt, archive::is_archive(&file.name), is_text(&file.name), file.id)
         });
         candidates.pop().map(|(_, attachment)| attachment)
+    }
+
+    /// Returns the highest ID that Canvas has given to a file of the latest attempt, if that came from Canvas.
+    pub fn latest_attachment_id(&self) -> Option<u64> {
+        let latest = self.attempts().pop()?;
+        latest.files.iter().filter_map(|file| Some(self.as_attachment(file)?.id)).max()
+    }
+
+    fn as_attachment(&self, file: &UploadedFile) -> Option<Attachment> {
+        for DownloadName { account, file_id, original } in account::readings(&name_of(&file.path)) {
+            if self.key() == account::key(&account.label(), Some(&account)) {
+                return Some(Attachment { id: file_id?, name: original });
+            }
+        }
+        None
+    }
+
+    /// Returns an upload for each set of files that were submitted together, oldest first.
+    pub fn attempts(&self) -> Vec<Upload> {
+        let attempts = self.files.chunk_by(|one, other| one.attempt == other.attempt);
+        attempts.map(|files| Upload { files: files.to_vec(), ..self.clone() }).collect()
     }
 
     /// Adds the files of another upload of the same student, as later attempts.

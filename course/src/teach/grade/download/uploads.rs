@@ -15,9 +15,14 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 /// The uploads of a class.
+#[derive(Default)]
 pub struct Download {
     /// One upload per student, sorted by name.
     pub uploads: Vec<Upload>,
+    /// The submissions that the download's index lists, but whose files it lacks.
+    pub missing: Vec<Upload>,
+    /// The names of the files that may belong to another account than that of their upload.
+    pub ambiguous: Vec<String>,
     /// The private directories into which `.zip` downloads were extracted. Dropping them deletes the files.
     _extracted: Vec<TempDir>,
 }
@@ -41,7 +46,7 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
         entries = vec![real];
     } else if is_work_of_one_student(&entries, known) {
         bail!(
-            "{} contains the work of one student, not a class; next: put it into a directory, and grade that",
+            "{} contains the work of one student, not a class; next: name it after the student, as in anna.zip, put it into a directory, and grade that",
             path.display()
         );
     }
@@ -55,22 +60,21 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
     }
     listings.push(others);
 
-    let uploads = grouped(listings, known)?;
-    if uploads.is_empty() {
+    let download = grouped(listings, known)?;
+    if download.uploads.is_empty() {
         bail!(
             "{} contains no submissions; expected one directory, .zip or .tar.gz per student",
             path.display()
         );
     }
-    Ok(Download { uploads, _extracted: extracted })
+    Ok(Download { _extracted: extracted, ..download })
 }
 
-/// Whether `path`, which has these entries, is a new upload of a student who already has a row.
+/// Whether `path`, which has these entries, is a new upload of a student who has a row or is on the roster.
 fn is_named_like_a_row(path: &Path, entries: &[PathBuf], known: &KnownClass) -> bool {
     let name = name_of(path);
     let student = archive::stem(&name).unwrap_or(&name);
-    known.rows.contains(&normalized(student))
-        && (has_sources(entries, known) || possible_uploads(entries).len() == 1)
+    known.has_student(student) && (has_sources(entries, known) || possible_uploads(entries).len() == 1)
 }
 
 /// Whether `entries` are the top of a student's workspace or lab. A class's directory may contain a copy of the
@@ -203,21 +207,36 @@ struct PlatformFile {
     path: PathBuf,
 }
 
+impl PlatformFile {
+    fn key(&self) -> StudentKey {
+        account::key(&self.name.account.label(), Some(&self.name.account))
+    }
+}
+
 /// Groups the entries of several downloads, oldest first, by student.
-fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Result<Vec<Upload>> {
+fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Result<Download> {
     // A download may be present both zipped and extracted, so an entry replaces an earlier one of the same name.
     let mut entries: BTreeMap<String, (usize, PathBuf)> = BTreeMap::new();
     let mut parsed = BTreeMap::new();
     let mut known = known.clone();
     let mut indexed = BTreeMap::new();
+    let mut missing = Vec::new();
+    let mut ambiguous = Vec::new();
     for (download, mut paths) in listings.into_iter().enumerate() {
         for upload in submitters::take_uploads(&mut paths)? {
-            indexed.insert(upload.key(), upload);
+            if upload.files.is_empty() {
+                missing.push(upload);
+            } else {
+                indexed.insert(upload.key(), upload);
+            }
         }
         let names = platform_names(&paths, &known);
-        for name in names.values() {
-            known.add_account(&name.account);
+        for (file, name) in &names {
+            if !known.is_ambiguous(file) {
+                known.add_account(&name.account);
+            }
         }
+        ambiguous.extend(names.keys().filter(|file| known.is_ambiguous(file)).cloned());
         parsed.extend(names);
         entries.extend(paths.into_iter().map(|path| (name_of(&path), (download, path))));
     }
@@ -256,11 +275,12 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Result<Vec<Upload
         }
     }
     uploads.sort_by(|one, other| one.student.cmp(&other.student));
-    Ok(uploads)
+    Ok(Download { uploads, missing, ambiguous, ..Download::default() })
 }
 
 /// Returns one upload per student, with the name and the account of the student's newest file.
 fn grouped_by_account(mut from_platform: Vec<PlatformFile>) -> Vec<Upload> {
+    order_by_file_id(&mut from_platform);
     from_platform.sort_by_cached_key(|file| (file.download, file.name.file_id, upload_order(&file.path)));
 
     let mut uploads: BTreeMap<StudentKey, Upload> = BTreeMap::new();
@@ -272,6 +292,23 @@ fn grouped_by_account(mut from_platform: Vec<PlatformFile>) -> Vec<Upload> {
         uploads.insert(key, Upload { student: account.label(), account: Some(account), files });
     }
     uploads.into_values().collect()
+}
+
+/// Renumbers the downloads of each student by Canvas's file IDs, because their names and times may be misleading.
+fn order_by_file_id(files: &mut [PlatformFile]) {
+    let mut highest_ids: BTreeMap<StudentKey, BTreeMap<usize, Option<u64>>> = BTreeMap::new();
+    for file in files.iter() {
+        let highest = highest_ids.entry(file.key()).or_default().entry(file.download).or_default();
+        *highest = file.name.file_id.max(*highest);
+    }
+
+    for file in files {
+        let of_student = &highest_ids[&file.key()];
+        if of_student.values().all(Option::is_some) {
+            let own = of_student[&file.download];
+            file.download = of_student.values().filter(|id| **id < own).count();
+        }
+    }
 }
 
 /// Returns an upload in which each of `paths` is a separate attempt.
@@ -400,6 +437,46 @@ mod tests {
         assert!(error.contains("the work of one student"), "{error}");
         known.rows.push("leeanna_1001".to_owned());
         assert_eq!(students_of(&path, &known), ["leeanna_1001: 1"]);
+    }
+
+    #[test]
+    fn file_ids_order_the_downloads() {
+        let folder = tempfile::tempdir().unwrap();
+        let files = ["submissions/ada_1001_9_new.zip", "submissions (1)/ada_1001_5_old.zip"];
+        tree::write(folder.path(), &empty_files("", &files)).unwrap();
+
+        let uploads = all(folder.path(), &course()).unwrap().uploads;
+
+        assert_eq!(uploads[0].attachment().unwrap().name, "new.zip");
+    }
+
+    #[test]
+    fn only_the_roster_tells_a_groups_number_from_an_id() {
+        const GROUPS: &str = "name,canvas_user_id,group_name\nAda,1001,Team_101\nBen,101,Red\n";
+        const GRADES: &str = "Student,ID,Section\nAda,1001,A\nBen,101,A\nCy,12,A\n";
+        for (file, roster, expected) in [
+            ("team_101_1001_50001_a.zip", Some(GROUPS), Some("team_101_1001")),
+            ("red_101_1001_50001_a.zip", Some(GROUPS), Some("red_101")),
+            ("team_101_1001_50001_a.zip", Some(GRADES), None),
+            ("team_101_1001_50001_a.zip", None, None),
+            ("team_3_1001_50001_a.zip", None, Some("team_3_1001")),
+            ("ada_1001_50001_2026_a.zip", Some(GRADES), Some("ada_1001")),
+            ("ada_1001_50001_2026_a.zip", Some("ada\n"), Some("ada_1001")),
+            ("cy_12_1001_7_a.zip", Some(GRADES), Some("cy_12")),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            tree::write(folder.path(), &empty_files("", &[file, "dee_1004_50004_a.zip"])).unwrap();
+            let roster =
+                roster.map(|text| crate::teach::grade::platform::roster::parse::roster(text).unwrap());
+
+            let download =
+                all(folder.path(), &course().with_students(folder.path(), roster.as_ref())).unwrap();
+
+            let upload = download.uploads.iter().find(|upload| upload.student != "dee_1004").unwrap();
+            let found = if download.ambiguous.is_empty() { Some(upload.student.as_str()) } else { None };
+            assert_eq!(found, expected, "{file}");
+            assert!(upload.attachment().is_some(), "{file}");
+        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! The compiler is sandboxed too, because `include_str!` in a student's file can read any file that the
 //! compiler can.
 
+use super::flatc;
 use super::plan::{Call, Plan};
 use super::slot::{INCREMENTAL_CACHE, Slot};
 use crate::scoring::partial_build::{CompileError, compile_errors, ensure_no_machine_fault};
@@ -220,6 +221,7 @@ impl Compiler<'_> {
                 }
                 "--extern" => {
                     let value = arguments.next().cloned().unwrap_or_default();
+                    let value = flatc::without_unsound_runtime(value, &call.arguments);
                     out.extend(["--extern".to_owned(), self.relocate_extern(value, only_check)]);
                 }
                 argument if argument.starts_with("--json=") => {}

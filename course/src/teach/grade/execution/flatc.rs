@@ -11,6 +11,7 @@ use course_run::lab::Lab;
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// The name of the program, and of the need in `lab.toml` with which a test asks for it.
 pub const NAME: &str = "flatc";
@@ -20,6 +21,45 @@ const DIR: &str = "tools";
 
 /// The first bytes of a compiled Linux program.
 const ELF_MAGIC: &[u8] = b"\x7fELF";
+
+/// The version of flatc whose code needs the runtime `flatbuffers` 2. Safe Rust can read any memory through that runtime,
+/// including the secret with which a test proves that it has passed.
+const UNSOUND_VERSION: &str = "flatc version 2.";
+
+/// The name under which lab 04's practical depends on that runtime, whichever flatc is installed.
+const UNSOUND_RUNTIME: &str = "flatbuffers_2=";
+
+/// The name of the current runtime.
+const RUNTIME: &str = "flatbuffers=";
+
+/// Fails if the tests of `lab` need flatc, and a submission could forge its points with the installed one.
+pub fn ensure_sound(lab: &Lab) -> Result<()> {
+    if !is_needed(lab) {
+        return Ok(());
+    }
+    // Without flatc, the submissions are not graded.
+    let Ok(output) = Command::new(NAME).arg("--version").output() else { return Ok(()) };
+    let version = String::from_utf8_lossy(&output.stdout);
+    ensure!(
+        !version.starts_with(UNSOUND_VERSION),
+        "{} needs the crate flatbuffers 2, with which safe code can forge its points; next: put flatc 25 first on the PATH, from `conda install -c conda-forge flatbuffers=25` or https://github.com/google/flatbuffers/releases; students can keep flatc 2",
+        version.trim()
+    );
+    Ok(())
+}
+
+/// Takes the `value` of one `--extern` among rustc's `arguments`. If that is the unsound runtime, returns a value that
+/// gives its name to the current one, so that a submission which uses the name still compiles.
+pub fn without_unsound_runtime(value: String, arguments: &[String]) -> String {
+    match arguments.iter().find_map(|argument| argument.strip_prefix(RUNTIME)) {
+        Some(path) if value.starts_with(UNSOUND_RUNTIME) => format!("{UNSOUND_RUNTIME}{path}"),
+        _ => value,
+    }
+}
+
+fn is_needed(lab: &Lab) -> bool {
+    lab.graded().flat_map(|test| &test.needs).any(|need| need == NAME)
+}
 
 /// An installed flatc.
 #[derive(Hash)]
@@ -33,7 +73,7 @@ pub struct Flatc {
 impl Flatc {
     /// Returns the flatc on the `PATH`, or `None` if no graded test of `lab` needs it.
     pub fn needed_by(lab: &Lab) -> Result<Option<Self>> {
-        if !lab.graded().flat_map(|test| &test.needs).any(|need| need == NAME) {
+        if !is_needed(lab) {
             return Ok(None);
         }
         let path = env::var_os("PATH").unwrap_or_default();

@@ -329,6 +329,10 @@ struct SlotCompiler<'a> {
 }
 
 impl Compile for SlotCompiler<'_> {
+    fn is_in_starter(&self, file: &str) -> bool {
+        self.grader.starter.contains_key(&self.grader.lab.file(file))
+    }
+
     fn compile(&self, files: &Files, only_check: bool) -> Result<Vec<CompileError>> {
         self.grader.compile(&self.grader.sources(files.iter().chain(self.programs)), self.slot, only_check)
     }
@@ -357,7 +361,8 @@ fn test_score(part: &Part, test: &Test, ended: &Outcome, secret: &str, limits: &
     }
 
     let failure = Failure::read(&output);
-    test_score.text = truncated(skip_debug_output(&failure.text, MAX_OUTPUT_BYTES), MAX_OUTPUT_BYTES);
+    test_score.text =
+        truncated(skip_debug_output(&failure.text_with_place(), MAX_OUTPUT_BYTES), MAX_OUTPUT_BYTES);
     match ended.end {
         // The harness exits with 101 if the test fails.
         Termination::Exited(101) => {

@@ -3,9 +3,9 @@
 //! Each submission is copied into one clean starter, and scored there as `cargo course submit` scores it. So Cargo builds
 //! the dependencies only once. A submission's code runs with all the permissions of the user.
 
-use super::flatc;
 use super::grader::{MAX_OUTPUT_BYTES, skip_debug_output};
 use super::slot::secret;
+use super::{compile, flatc};
 use crate::prebuilt;
 use crate::scoring::checkout::{self, Checkout, PRACTICAL_LIMIT, Settings};
 use crate::scoring::graded::{self, Graded};
@@ -132,7 +132,8 @@ impl<'a> Unsandboxed<'a> {
         if let Some(only) = only {
             package.sheet.parts[0].tests.retain(|test| test.name == only.name);
         }
-        let checkout = self.checkout(&scratch, &package)?;
+        let mut checkout = self.checkout(&scratch, &package)?;
+        checkout.build_limit = Some(Duration::from_millis(compile::LIMITS.wall_ms));
         let broken = checkout.build()?;
 
         let marker = secret()?;
@@ -198,7 +199,10 @@ impl<'a> Unsandboxed<'a> {
         match result.verdict.failure() {
             Some(failure) => {
                 score.summary = failure.headline().to_owned();
-                score.text = truncated(skip_debug_output(&failure.text, MAX_OUTPUT_BYTES), MAX_OUTPUT_BYTES);
+                score.text = truncated(
+                    skip_debug_output(&failure.text_with_place(), MAX_OUTPUT_BYTES),
+                    MAX_OUTPUT_BYTES,
+                );
             }
             None => score.points = test.points,
         }

@@ -1,9 +1,10 @@
 //! Keeps the scores of doubtful uploads out of the class's files, until the instructor accepts them.
 
-use super::super::results;
+use super::super::results::{self, upload_history::UploadHistory};
 use super::Gradebook;
 use crate::teach::grade::platform::account::{StudentKey, normalized};
 use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::submission::doubts::EQUALS_SUPERSEDED;
 use anyhow::{Result, bail};
 use simnet::text::{quoted, warn};
 
@@ -54,7 +55,16 @@ impl Gradebook<'_> {
                 continue;
             };
             doubt.is_accepted = true;
-            results::student(&results::student_dir(self.out, &score.student), self.selection, score)?;
+
+            let dir = results::student_dir(self.out, &score.student);
+            if let Some(origin) = &score.origin
+                && doubt.reasons.iter().any(|reason| reason == EQUALS_SUPERSEDED)
+            {
+                let mut history = UploadHistory::read(&dir);
+                history.record(origin, &[]);
+                history.write(&dir)?;
+            }
+            results::student(&dir, self.selection, score)?;
         }
         Ok(())
     }
@@ -63,8 +73,13 @@ impl Gradebook<'_> {
 /// Returns the error about a `row` that is held back for this `reason`.
 pub fn error(row: &SubmissionScore, reason: &str) -> String {
     let lab = row.submit_argument();
+    let better_upload = if reason.contains(EQUALS_SUPERSEDED) {
+        "the student's later upload again".to_owned()
+    } else {
+        format!("the archive that `cargo course submit {lab}` writes for the student")
+    };
     let error = format!(
-        "{} is {reason}; next: grade the archive that `cargo course submit {lab}` writes for the student, or export the upload's {} of {} points with --accept {}",
+        "{} is {reason}; next: grade {better_upload}, or export the upload's {} of {} points with --accept {}",
         row.student,
         row.points,
         row.possible,

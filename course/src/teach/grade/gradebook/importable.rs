@@ -4,14 +4,15 @@
 //! way to leave a grade alone is therefore to leave the student out.
 
 use super::history::History;
-use super::{GROUP_HINT, Gradebook};
+use super::{GROUP_HINT, Gradebook, NOT_ON_ROSTER};
 use crate::teach::grade::hashing::digest;
 use crate::teach::grade::platform::account::{Account, Platform};
 use crate::teach::grade::platform::points::Points;
 use crate::teach::grade::platform::roster::Member;
 use crate::teach::grade::scores::score::SubmissionScore;
 use crate::teach::grade::scores::timestamp;
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use simnet::text::warn;
 
 /// The scores for one platform.
 pub struct Export<'a> {
@@ -52,12 +53,18 @@ pub enum LeftOut {
     AbsentUnchecked,
     /// The student submitted nothing, but may belong to a group whose upload names another member.
     AbsentOrInGroup,
+    /// The student submitted nothing, but an upload that matches nobody on the roster may be theirs.
+    AbsentOrUnmatched,
     /// The student has no test results, but a higher score was exported, so the results may have been lost.
     AbsentWithHigherExport,
     /// Moodle lists a submission that was not among the graded ones.
     NotDownloaded,
     /// The Moodle assignment is graded with a scale, and would take a number for one of its labels.
     Scale,
+    /// The saved roster has the assignment's grades, but not its maximum.
+    UnknownMaximum,
+    /// The manual points raise the maximum, and their file has no row for the student.
+    NoManualRow,
 }
 
 impl LeftOut {
@@ -76,6 +83,15 @@ impl LeftOut {
             LeftOut::AbsentOrInGroup => {
                 "nothing was submitted, but the student may belong to a group, and the roster has no groups"
             }
+            LeftOut::AbsentOrUnmatched => {
+                "nothing was submitted, but an upload that is not on the roster may be the student's (correct its name or the roster, or delete its directory in students/)"
+            }
+            LeftOut::UnknownMaximum => {
+                "the saved roster lacks the assignment's maximum (pass a new one to --roster)"
+            }
+            LeftOut::NoManualRow => {
+                "the file of manual points has no row for the student (add one, and pass it to --manual)"
+            }
             LeftOut::AbsentWithHigherExport => {
                 "there are no test results, and the exported grade would fall (grade the student's submission again, or enter the lower grade on the platform if it is right)"
             }
@@ -93,6 +109,8 @@ impl Gradebook<'_> {
         let mut export = Export { max: max.unwrap_or(unscaled), scores: Vec::new(), left_out: Vec::new() };
         let has_unknown_groups = self.roster.as_ref().is_some_and(|roster| !roster.has_groups())
             && rows.iter().any(|row| row.has_note(GROUP_HINT));
+        let has_unmatched_upload = rows.iter().any(may_be_of_absent_student);
+        let lacks_maximum = self.lacks_maximum(platform)?;
         let first_graded = rows.iter().map(|row| &row.datetime).filter(|time| !time.is_empty()).min();
 
         for row in rows {
@@ -107,6 +125,14 @@ impl Gradebook<'_> {
             let shown = current.and_then(Points::parse_signed);
             let exported = self.history.latest(account).map(|(points, _)| points);
             let since = match self.obstacle(row, account, current, points) {
+                None | Some(LeftOut::Entered) if lacks_maximum => {
+                    export.left_out.push((row, LeftOut::UnknownMaximum));
+                    continue;
+                }
+                None if has_unmatched_upload && row.tests.is_empty() => {
+                    export.left_out.push((row, LeftOut::AbsentOrUnmatched));
+                    continue;
+                }
                 None if has_unknown_groups && row.tests.is_empty() => {
                     export.left_out.push((row, LeftOut::AbsentOrInGroup));
                     continue;
@@ -175,6 +201,41 @@ impl Gradebook<'_> {
         Ok(self.has_new_grades && roster.platform() == platform && has_column)
     }
 
+    /// Warns if a Canvas roster lacks the assignment. If the roster or the title `is_new`, it fails if the roster has the
+    /// assignment's grades, but not the maximum to which the scores must be scaled.
+    pub(super) fn check_maximum(&self, is_new: bool) -> Result<()> {
+        let (title, max) = self.canvas_column()?;
+        let is_from_canvas = self.roster.as_ref().is_some_and(|roster| roster.platform() == Platform::Canvas);
+        if is_from_canvas && max.is_none() && !self.lacks_maximum(Platform::Canvas)? {
+            warn(format_args!(
+                "warning: the roster has no assignment `{title}`, so the scores in canvas.csv are not scaled; to scale them, pass the grade export to --roster, with --assignment"
+            ));
+        }
+        if !is_new {
+            return Ok(());
+        }
+
+        ensure!(
+            !self.lacks_maximum(Platform::Canvas)?,
+            "the roster's row \"Points Possible\" is missing or has no number above 0 for `{title}`, so the scores cannot be scaled; next: give the assignment its points in Canvas, and pass an unedited grade export to --roster"
+        );
+        ensure!(
+            !self.lacks_maximum(Platform::Moodle)?,
+            "the roster has no readable maximum grade, so the scores cannot be scaled; next: give the assignment its points in Moodle, and pass an unedited grading worksheet to --roster"
+        );
+        Ok(())
+    }
+
+    fn lacks_maximum(&self, platform: Platform) -> Result<bool> {
+        let Some(roster) = &self.roster else { return Ok(false) };
+        let (column, max) = self.column(platform)?;
+        let has_points = match platform {
+            Platform::Canvas => roster.assignments.iter().any(|(header, _)| *header == column),
+            _ => roster.worksheet.as_ref().is_some_and(|worksheet| !worksheet.uses_scale),
+        };
+        Ok(has_points && max.is_none())
+    }
+
     /// Returns the roster's entry for `account`.
     pub fn member(&self, account: &Account) -> Option<&Member> {
         self.roster.as_ref()?.member(account)
@@ -215,6 +276,10 @@ impl Gradebook<'_> {
             return Some(LeftOut::NotDownloaded);
         }
 
+        if !row.tests.is_empty() && self.manual.lacks_row_for(row) {
+            return Some(LeftOut::NoManualRow);
+        }
+
         let has_score = !row.tests.is_empty() || row.manual_points().is_some();
         let Some(grade) = grade else {
             let is_known_to_be_empty = self.has_new_grades && current.is_some();
@@ -252,4 +317,11 @@ impl Gradebook<'_> {
             None => first_graded.cloned().unwrap_or_else(timestamp::now),
         }
     }
+}
+
+/// Whether `row` has an upload or a submitter that the roster lacks, and whose ID does not prove it to be another student.
+fn may_be_of_absent_student(row: &SubmissionScore) -> bool {
+    let has_platform_id = row.account.as_ref().is_some_and(|account| account.platform != Platform::Other);
+    let is_on_roster = row.upload.is_some();
+    row.has_note(NOT_ON_ROSTER) && (is_on_roster || !has_platform_id)
 }

@@ -1,5 +1,6 @@
 //! Keeps the scores of a class across runs of `grade`, and joins them with the roster into one row per student.
 
+mod admission;
 pub mod feedback;
 mod held_back;
 pub mod history;
@@ -11,7 +12,7 @@ mod stored;
 pub mod titles;
 pub mod warnings;
 
-use super::download::upload::{Upload, UploadedFile};
+use super::download::upload::Upload;
 use super::platform::account::{Account, Platform, StudentKey};
 use super::platform::points::Points;
 use super::platform::roster::{Member, Roster, Worksheet, is_named_after, simplified};
@@ -21,9 +22,10 @@ use super::scores::not_graded::NotGraded;
 use super::scores::score::{FIRST_FORMAT_WITH_SOLVED_IMPORTS, HELD_BACK, SubmissionScore};
 use super::scores::standard::Standard;
 use crate::workspace::selection::Selection;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use course_run::workspace::files;
 use history::History;
+pub use saved::read_roster;
 use serde_json::Value;
 use simnet::text::warn;
 use std::collections::BTreeMap;
@@ -32,6 +34,9 @@ pub use stored::stored_selection;
 
 /// Why a submission has no score while it waits to be graded. It remains visible if the run is interrupted.
 const WAITING: &str = "the run ended before this submission was graded";
+
+/// Why a submission that only the download's index has is not graded.
+const MISSING: &str = "the download's index lists this submission, but its directory is missing";
 
 /// The start of the reason why a result of another standard has no score.
 const OUTDATED: &str = "outdated";
@@ -99,8 +104,8 @@ struct ClassFacts {
 }
 
 impl<'a> Gradebook<'a> {
-    /// Reads the earlier results in `out`, without changing any, and merges the uploads that the
-    /// roster assigns to the same student. Fails if the roster does not fit the uploads or the assignment.
+    /// Reads the earlier results in `out`, without changing any, and [admits](Self::admit) the `uploads`.
+    /// Fails if the roster does not fit the uploads or the assignment.
     pub fn open(
         out: &'a Path,
         selection: &'a Selection,
@@ -122,28 +127,17 @@ impl<'a> Gradebook<'a> {
         let has_new_grades = roster
             .as_ref()
             .is_some_and(|roster| roster.worksheet.is_some() || !roster.assignments.is_empty());
-        let mut scores = stored::scores(&saved_dir, selection, &earlier);
+        let scores = stored::scores(&saved_dir, selection, &earlier);
         let mut roster = saved::read_roster(&saved_dir, roster)?;
         if let Some(roster) = &mut roster {
             let keys = scores.keys().cloned().chain(uploads.iter().map(Upload::key));
-            let without_id = keys.filter(|(platform, _)| platform.is_none());
-            roster.find_common_prefix(&without_id.map(|(_, name)| name).collect());
+            let without_id = keys.filter(|(platform, _)| platform.is_none()).map(|(_, name)| name).collect();
+            let mut accounts: Vec<&Account> = scores.values().flat_map(|score| &score.account).collect();
+            accounts.extend(uploads.iter().flat_map(|upload| &upload.account));
+            roster.find_groups(&accounts, &without_id)?;
+            roster.find_common_prefix(&without_id);
         }
-        let uploads = match &roster {
-            Some(roster) => merged_by_owner(uploads, roster),
-            None => uploads,
-        };
-
-        for upload in &uploads {
-            // A Gradescope submission that was graded without its index has a row that is named after its directory.
-            for file in upload.files.iter().filter(|file| file.name.starts_with("submission_")) {
-                if let Some(earlier) = scores.remove(&(None, file.name.clone())) {
-                    scores.entry(upload.key()).or_insert(earlier);
-                }
-            }
-            let waiting = NotGraded::new(upload, selection, WAITING.to_owned());
-            scores.entry(upload.key()).or_insert(waiting.into_row(selection));
-        }
+        let has_new_column = is_new_roster || assignment.is_some();
 
         let mut book = Gradebook {
             out,
@@ -163,46 +157,15 @@ impl<'a> Gradebook<'a> {
             uploads,
         };
 
-        book.check_canvas_column()?;
+        book.check_maximum(has_new_column)?;
         book.check_title(saved_assignment)?;
-        if is_new_roster {
-            book.ensure_roster_fits_uploads()?;
-        }
+        book.admit(is_new_roster)?;
         book.forget_replaced_scores()?;
         Ok(book)
     }
 
-    /// Fails if the roster lacks the given assignment, and warns if a Canvas roster lacks its maximum score.
-    fn check_canvas_column(&self) -> Result<()> {
-        let (title, max) = self.canvas_column()?;
-        if max.is_none()
-            && let Some(roster) = &self.roster
-            && roster.platform() == Platform::Canvas
-        {
-            warn(format_args!(
-                "warning: the roster does not give the points of `{title}`, so the scores in canvas.csv are not scaled"
-            ));
-        }
-        Ok(())
-    }
-
-    /// Fails if there are several uploads, and none of them belongs to a student on the roster.
-    fn ensure_roster_fits_uploads(&self) -> Result<()> {
-        let Some(roster) = &self.roster else { return Ok(()) };
-        let has_no_owner =
-            |upload: &Upload| roster.owners(&upload.student, upload.account.as_ref()).is_empty();
-        if self.uploads.len() > 1 && self.uploads.iter().all(has_no_owner) {
-            bail!(
-                "none of the {} submissions, such as {}, belongs to a student on the roster; next: use the roster of the same course and assignment, or omit --roster",
-                self.uploads.len(),
-                self.uploads[0].student
-            );
-        }
-        Ok(())
-    }
-
     /// Adds the manual points in `file`, or else those that an earlier run saved. Fails if some of them belong to no
-    /// student. It writes nothing.
+    /// student, or if `file` omits saved ones. It writes nothing.
     pub fn load_manual_points(&mut self, file: Option<&Path>) -> Result<()> {
         let path = self.saved_dir.join(saved::MANUAL_POINTS);
         let mut saved = Some(ManualPoints::default());
@@ -219,18 +182,24 @@ impl<'a> Gradebook<'a> {
         };
         self.manual = ManualPoints::read(file, &class, self.roster.as_ref())?;
         let mut saved = saved.unwrap_or_default();
-        // A student who no longer matches counts as dropped.
-        let _ = saved.rematch(&class, self.roster.as_ref());
-        for (column, students) in saved.dropped_by(&self.manual) {
-            let problem = format!(
-                "earlier manual points were dropped from the column `{column}`, because they are not in {}",
-                file.display()
-            );
-            if let Some(warning) = warnings::naming(&students, &problem) {
-                warn(format_args!(
-                    "warning: {warning}; to keep them, pass one file with all columns and rows"
-                ));
-            }
+        let former_students = saved.remove_unmatched(&class, self.roster.as_ref());
+        self.manual
+            .ensure_covers(&saved)
+            .with_context(|| format!("cannot use {} as manual points", file.display()))?;
+
+        let former_students: Vec<&str> = former_students.iter().map(String::as_str).collect();
+        let mut changes = Vec::from_iter(warnings::naming(
+            &former_students,
+            "dropped the manual points of students who have no row any more",
+        ));
+        for (column, students) in saved.cleared_by(&self.manual) {
+            changes.extend(warnings::naming(
+                &students,
+                &format!("empty cells have cleared the column `{column}`"),
+            ));
+        }
+        for change in changes {
+            warn(format_args!("warning: {change}"));
         }
         Ok(())
     }
@@ -273,7 +242,16 @@ impl<'a> Gradebook<'a> {
 
     /// Records that `upload` has no score until it is graded. The files of the student's earlier result stay.
     pub fn mark_waiting(&mut self, upload: &Upload) -> Result<()> {
-        let record = NotGraded::new(upload, self.selection, WAITING.to_owned());
+        self.mark(upload, WAITING)
+    }
+
+    /// Records that the files of `upload` are missing, unless it has a result, so that its student does not count as absent.
+    pub fn mark_missing(&mut self, upload: &Upload) -> Result<()> {
+        if self.scores.contains_key(&upload.key()) { Ok(()) } else { self.mark(upload, MISSING) }
+    }
+
+    fn mark(&mut self, upload: &Upload, reason: &str) -> Result<()> {
+        let record = NotGraded::new(upload, self.selection, reason.to_owned());
         results::not_graded(&results::student_dir(self.out, &upload.student), &record)?;
         self.insert(record.into_row(self.selection));
         Ok(())
@@ -460,7 +438,7 @@ impl<'a> Gradebook<'a> {
         // The ID of an unknown group must not be mistaken for that of a participant.
         if platform == Platform::Moodle
             && let Some(roster) = &self.roster
-            && roster.has_groups()
+            && (roster.has_groups() || roster.member(account).is_some())
             && roster.owners(&row.student, Some(account)).is_empty()
         {
             return None;
@@ -483,33 +461,6 @@ fn are_different(one: Option<&Account>, other: Option<&Account>) -> bool {
         (Some(one), Some(other)) => one.platform == other.platform && one.id != other.id,
         _ => false,
     }
-}
-
-/// Merges the uploads that have the same owners. Files that did not come from a platform count as later attempts.
-fn merged_by_owner(mut uploads: Vec<Upload>, roster: &Roster) -> Vec<Upload> {
-    uploads.sort_by_cached_key(|upload| {
-        let modified =
-            |file: &UploadedFile| file.path.metadata().and_then(|metadata| metadata.modified()).ok();
-        (upload.account.is_none(), upload.files.iter().filter_map(modified).max())
-    });
-
-    let mut by_owners: BTreeMap<Vec<usize>, Vec<Upload>> = BTreeMap::new();
-    for upload in uploads {
-        let owners = roster.owners(&upload.student, upload.account.as_ref());
-        let same_owners = by_owners.entry(owners.iter().map(|member| member.position).collect()).or_default();
-        if !owners.is_empty()
-            && let [earlier] = same_owners.as_mut_slice()
-            && !are_different(earlier.account.as_ref(), upload.account.as_ref())
-        {
-            earlier.append(upload);
-        } else {
-            same_owners.push(upload);
-        }
-    }
-
-    let mut merged: Vec<Upload> = by_owners.into_values().flatten().collect();
-    merged.sort_by(|one, other| one.student.cmp(&other.student));
-    merged
 }
 
 /// Returns the row of `member`, who has submitted the upload that earned `score`, alone or in a group.

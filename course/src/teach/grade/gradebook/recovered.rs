@@ -31,7 +31,7 @@ pub fn rebuild_students(out: &Path, dir: &Path, selection: &Selection) -> Result
     tree::remove(&partial)?;
     files::create_dir(&partial)?;
     for score in scores(out, &results, selection, saved::read_roster(dir, None)?.as_ref()).into_values() {
-        let folder = partial.join(&score.student);
+        let folder = partial.join(results::single_component(&score.student));
         match score.not_graded {
             None => results::student(&folder, selection, &score)?,
             Some(reason) => {

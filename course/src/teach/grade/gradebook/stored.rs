@@ -1,6 +1,6 @@
 //! Reads the results of earlier runs.
 
-use super::super::results;
+use super::super::results::{self, upload_history::UploadHistory};
 use crate::teach::grade::download::identify::{KnownClass, platform_names};
 use crate::teach::grade::download::upload::{Upload, name_of};
 use crate::teach::grade::platform::account::{StudentKey, normalized};
@@ -118,6 +118,14 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
         }
         if score.shows_machine_fault() {
             score.not_graded = Some("the stored result was caused by a fault of the machine".to_owned());
+        }
+        // Another grader's result may have been copied over that of a later upload.
+        if let Some(origin) = &score.origin
+            && score.open_doubts().is_none()
+            && UploadHistory::read(folder).has_superseded(origin)
+        {
+            score.not_graded =
+                Some("the stored result is that of an upload which a later one has superseded".to_owned());
         }
         if is_result_of(selection, &score) {
             scores.push(score);

@@ -6,8 +6,10 @@ mod hosted;
 mod manual;
 mod names;
 mod replaced;
+mod students;
 
 use super::*;
+use crate::teach::grade::download::upload::UploadedFile;
 use crate::teach::grade::platform::account;
 use crate::teach::grade::scores::score::{FORMAT, TestScore, Verdict};
 use crate::tree;

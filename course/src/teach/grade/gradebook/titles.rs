@@ -1,8 +1,8 @@
 //! Decides which results the title of `--assignment` names.
 //!
 //! A title must match in full, with or without Canvas's ID, so `Lab 7` does not name `Lab 7 (part 2)`. Only a grade
-//! export as the roster shows whether the number in `Lab 7 (2)` is an ID. Without one, that title is taken for `Lab 7`,
-//! with a warning, unless other results have it exactly.
+//! export as the roster shows whether the number in `Lab 7 (2)` is an ID. Without one, that title names the results of
+//! `Lab 7` unless other results have it exactly, but no uploads are added to them under it.
 
 use super::{Gradebook, replaced, saved, stored};
 use crate::teach::grade::platform::roster::has_title;
@@ -65,31 +65,39 @@ pub fn selection_of(out: &Path, title: &str) -> Result<Option<String>> {
 }
 
 impl Gradebook<'_> {
-    /// Fails if the uploads are for another assignment than the results, which have the title `saved`. Warns if the
-    /// results get another title, or one that other results have too.
+    /// Fails if the uploads may be for another assignment than the results, which have the title `saved`, or if the
+    /// results would get the title of other results. Warns if they get another title, or already share theirs.
     pub(super) fn check_title(&self, saved: Option<&str>) -> Result<()> {
         let Some(title) = &self.assignment else { return Ok(()) };
         let own = self.selection.argument();
-        if let Some(saved) = saved {
-            let (column, _) = self.canvas_column()?;
-            match self.compare_with_saved(saved, &column) {
-                Match::Yes => {}
-                Match::No if !self.uploads.is_empty() => bail!(
-                    "{} holds the results of lab {own} for `{saved}`, which those for `{column}` would replace; next: use another --out or, if the earlier title was wrong, first run this command without the submissions",
-                    self.out.display()
-                ),
-                Match::No | Match::Probably => warn(format_args!(
-                    "warning: the results of lab {own} were for `{saved}`, and are now exported for `{title}`"
-                )),
-            }
+        let (column, _) = self.canvas_column()?;
+        let is_new_title = saved.is_none_or(|saved| self.compare_with_saved(saved, &column) != Match::Yes);
+        if let Some(saved) = saved
+            && is_new_title
+            && !self.uploads.is_empty()
+        {
+            bail!(
+                "{} holds the results of lab {own} for `{saved}`, which those for `{column}` would replace; next: use another --out or, if the earlier title was wrong or has changed, first run this command without the submissions",
+                self.out.display()
+            );
         }
 
-        for other in selections(self.out, title, Match::Yes) {
-            if other != own {
-                warn(format_args!(
-                    "warning: `{title}` was also graded as lab {other}, and now gets the scores of lab {own}; if that is wrong, correct --lab or --assignment before you import"
-                ));
-            }
+        for other in selections(self.out, title, Match::Yes).into_iter().filter(|other| *other != own) {
+            ensure!(
+                !is_new_title,
+                "`{title}` was also graded as lab {other}, whose grades those of lab {own} would replace; next: correct --lab or --assignment or, if the earlier --lab was wrong, use another --out"
+            );
+            warn(format_args!(
+                "warning: `{title}` was also graded as lab {other}, and now gets the scores of lab {own}; if that is wrong, correct --lab or --assignment before you import"
+            ));
+        }
+
+        if let Some(saved) = saved
+            && is_new_title
+        {
+            warn(format_args!(
+                "warning: the results of lab {own} were for `{saved}`, and are now exported for `{title}`"
+            ));
         }
         Ok(())
     }

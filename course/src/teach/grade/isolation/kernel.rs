@@ -18,8 +18,7 @@ const SEPARATE_PROCESS_LIMITS: Release = (5, 14);
 
 /// Returns a warning for each way in which this machine weakens the sandbox. Submissions are built in `folder`.
 pub fn warnings(isolation: Isolation, folder: &Path) -> Vec<String> {
-    let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-    let mut warnings = release_warnings(release.trim(), super::confine::is_root());
+    let mut warnings = release_warnings(&release(), super::confine::is_root());
     if isolation == Isolation::Container {
         warnings.push(
             "namespaces are unavailable, so only this container isolates the submissions, and they can use its network"
@@ -35,6 +34,21 @@ pub fn warnings(isolation: Isolation, folder: &Path) -> Vec<String> {
     warnings
 }
 
+/// Whether submissions that are graded at the same time would share one limit on threads, so that one could make another
+/// fail.
+pub fn shares_thread_limit() -> bool {
+    parse(&release()).is_some_and(|release| has_shared_limit(release, super::confine::is_root()))
+}
+
+fn has_shared_limit(release: Release, is_root: bool) -> bool {
+    // Root gives each job a user of its own, and so a limit of its own.
+    release < SEPARATE_PROCESS_LIMITS && !is_root
+}
+
+fn release() -> String {
+    fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim().to_owned()
+}
+
 fn release_warnings(text: &str, is_root: bool) -> Vec<String> {
     let Some(release) = parse(text) else {
         return vec![
@@ -48,10 +62,9 @@ fn release_warnings(text: &str, is_root: bool) -> Vec<String> {
             "Linux {text} is older than 4.14, so a test that fails because the machine is out of memory may cost points"
         ));
     }
-    // Root gives each job a user of its own, and so a limit of its own.
-    if release < SEPARATE_PROCESS_LIMITS && !is_root {
+    if has_shared_limit(release, is_root) {
         warnings.push(format!(
-            "on Linux {text}, all of your processes share the limit on threads with the submissions, so one submission can make another fail; next: {RUN_AS_ROOT}, or grade on Linux 5.14 or later"
+            "on Linux {text}, all of your processes share the limit on threads with the submissions, so `grade` takes one at a time; next: {RUN_AS_ROOT}, or grade on Linux 5.14 or later"
         ));
     }
     warnings

@@ -2,6 +2,7 @@
 
 use super::args::Args;
 use super::execution::seeds;
+use super::results::links;
 use crate::teach::grade::args::Autograder;
 use crate::teach::starter::{self, strays, subset};
 use crate::tree::{self, File, Tree};
@@ -60,6 +61,7 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(Autograder::Gradescope) | None => return gradescope(args, workspace, &selection),
     };
 
+    links::refuse_among(&args.out, files.keys())?;
     for (path, file) in &files {
         tree::write_file(&args.out.join(path), file)?;
     }
@@ -74,7 +76,7 @@ pub fn write(args: &Args, workspace: &Workspace) -> Result<u8> {
 /// Returns a lab's starter: the student files, with their `todo!`s, under `unsolved/`, and the rest under `given/`.
 fn starter_files(workspace: &Workspace, lab: &Lab) -> Result<Tree> {
     let (labs, starter) = starter::derive_for_autograder(workspace, &lab.folder)?;
-    strays::name_untracked(workspace, starter.keys());
+    strays::refuse_untracked(workspace, &strays::sources(&labs, &starter)?)?;
     let student_files: BTreeSet<String> = labs.iter().flat_map(Lab::student_paths).collect();
 
     let mut files = Tree::new();

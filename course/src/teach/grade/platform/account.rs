@@ -10,6 +10,9 @@
 //!
 //! In a group assignment, the name is the group's. Canvas then gives the ID of one member, and Moodle the ID
 //! of the group. Older Moodle versions repeat the files for each member instead.
+//!
+//! A Canvas name can have two **readings**. `team_101_1001_50001_code.zip` is either `code.zip` of the group
+//! `Team_101`, or `50001_code.zip` of the user 101.
 
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
@@ -97,12 +100,20 @@ pub struct DownloadName {
     pub original: String,
 }
 
-/// Parses a name from a Canvas or Moodle download. Returns `None` for any other name.
+/// Parses a name from a Canvas or Moodle download, and returns the first of its [`readings`].
 pub fn parse(name: &str) -> Option<DownloadName> {
+    readings(name).into_iter().next()
+}
+
+/// Returns each way to read a name from a Canvas or Moodle download. There is none for any other name.
+pub fn readings(name: &str) -> Vec<DownloadName> {
     if is_class_export(name) {
-        return None;
+        return Vec::new();
     }
-    moodle(name).or_else(|| canvas(name))
+    match moodle(name) {
+        Some(reading) => vec![reading],
+        None => canvas(name),
+    }
 }
 
 /// Whether Gradescope or Classroom 50 gives this name to the download of a class, as in `assignment_4711_export` and
@@ -155,39 +166,48 @@ fn moodle(file: &str) -> Option<DownloadName> {
     })
 }
 
-fn canvas(file: &str) -> Option<DownloadName> {
+fn canvas(file: &str) -> Vec<DownloadName> {
     let parts: Vec<&str> = file.split('_').collect();
     let anon_at = if parts[0].eq_ignore_ascii_case("late") { 1 } else { 0 };
-    let is_anonymous = parts.get(anon_at) == Some(&"anon") && precedes_file(&parts, anon_at + 1);
-    let id_at = if is_anonymous { anon_at + 1 } else { student_id_position(&parts)? };
-    let id = if is_anonymous { format!("anon_{}", parts[id_at]) } else { parts[id_at].to_owned() };
+    if parts.get(anon_at) == Some(&"anon") && precedes_file(&parts, anon_at + 1) {
+        let id = format!("anon_{}", parts[anon_at + 1]);
+        return vec![canvas_reading(&parts[..anon_at], id, &parts[anon_at + 2..])];
+    }
 
-    let mut name_parts = if is_anonymous { &parts[..anon_at] } else { &parts[..id_at] };
+    let positions = student_id_positions(&parts).into_iter();
+    positions.map(|at| canvas_reading(&parts[..at], parts[at].to_owned(), &parts[at + 1..])).collect()
+}
+
+/// Reads a Canvas file name that has `name_parts` before the student's `id`, and `file_parts` after it.
+fn canvas_reading(mut name_parts: &[&str], id: String, file_parts: &[&str]) -> DownloadName {
     let late = ends_with_late_marker(name_parts);
     if late {
         name_parts = &name_parts[..name_parts.len() - 1];
     }
     let name = name_parts.join("_");
 
-    let file_id: Option<u64> = parts[id_at + 1].parse().ok();
-    let original_at = if file_id.is_some() { id_at + 2 } else { id_at + 1 };
-    let original = parts[original_at..].join("_");
+    let file_id: Option<u64> = file_parts[0].parse().ok();
+    let original_at = if file_id.is_some() { 1 } else { 0 };
+    let original = file_parts[original_at..].join("_");
     let account = Account { platform: Platform::Canvas, id, name, late, submitters: Vec::new() };
-    Some(DownloadName { account, file_id, original })
+    DownloadName { account, file_id, original }
 }
 
-/// Returns the position of the student's ID among the parts of a Canvas file name.
-fn student_id_position(parts: &[&str]) -> Option<usize> {
+/// Returns the positions that the student's ID may have among the parts of a Canvas file name.
+fn student_id_positions(parts: &[&str]) -> Vec<usize> {
     let is_student_id = |at: usize| is_id(parts[at]) && precedes_file(parts, at);
-    let at = (1..parts.len()).find(|at| is_student_id(*at))?;
+    let Some(at) = (1..parts.len()).find(|at| is_student_id(*at)) else { return Vec::new() };
     if is_date(&parts[at..]) {
-        return None;
+        return Vec::new();
     }
 
-    // In `team_3_1001_50001_code.zip`, the short number is a part of the group's name.
-    let is_group_number =
-        parts[at].len() <= 2 && is_student_id(at + 1) && parts[at + 1].len() > 2 && parts[at - 1] != "LATE";
-    if is_group_number { Some(at + 1) } else { Some(at) }
+    // Canvas removes the underscores around a number within a name, so only a name's last part can be a number.
+    if parts[at - 1] == "LATE" || !is_student_id(at + 1) {
+        return vec![at];
+    }
+    // In `team_3_1001_50001_code.zip`, the short number is a part of the group's name unless a roster says otherwise.
+    let is_group_number = parts[at].len() <= 2 && parts[at + 1].len() > 2;
+    if is_group_number { vec![at + 1, at] } else { vec![at, at + 1] }
 }
 
 /// Whether `parts[at]` is followed by a file ID and a file name, or by the page with a typed text or URL.

@@ -3,15 +3,18 @@
 //! ```text
 //! RESULTS/students/NAME/   index.html (the student's report), marks.json,
 //!                          gradescope.json, classroom50.json, github-output.txt;
-//!                          not-graded.json, which takes precedence unless marks.json is newer
+//!                          not-graded.json, which takes precedence unless marks.json is newer;
+//!                          uploads/, the history of the student's uploads
 //! ```
 
 mod classroom50;
 mod github;
 mod gradescope;
 pub(crate) mod junit;
+pub mod links;
 mod page;
 pub mod reports_archive;
+pub mod upload_history;
 
 use super::scores::not_graded::{self, NotGraded};
 use super::scores::score::{SubmissionScore, TestScore};
@@ -58,10 +61,17 @@ pub fn remove_reports(dir: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns the directory for a student's results. `name` is a single file name, so the path cannot escape
-/// `out`.
+/// Returns the directory for a student's results. The path cannot escape `out`, whatever `name` a stored result has.
 pub fn student_dir(out: &Path, name: &str) -> PathBuf {
-    out.join(STUDENTS).join(name)
+    out.join(STUDENTS).join(single_component(name))
+}
+
+/// Returns `name` if it is a file's name, and otherwise one that is derived from it.
+pub fn single_component(name: &str) -> String {
+    match name {
+        "" | "." | ".." => format!("_{name}"),
+        _ => name.replace(std::path::is_separator, "_"),
+    }
 }
 
 /// Reads the result in a student's directory, even if a newer upload waits to be graded.

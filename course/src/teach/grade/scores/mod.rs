@@ -2,6 +2,7 @@
 
 pub(crate) mod manual;
 pub(crate) mod not_graded;
+pub(crate) mod origin;
 pub(crate) mod score;
 pub(crate) mod standard;
 pub(crate) mod timestamp;

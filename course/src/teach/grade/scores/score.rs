@@ -2,6 +2,7 @@
 //!
 //! These types are serialized as `marks.json` and `results.json`, so their keys must not change.
 
+use super::origin::Origin;
 use super::standard::Standard;
 use super::unscored::UnscoredTask;
 use crate::scoring::failure::{Failure, HEAVY_PRINTING_BYTES};
@@ -16,9 +17,10 @@ use std::collections::BTreeSet;
 
 /// The version of the rules by which a score was produced. Results without a version may contain faults of the
 /// machine, those before version 3 have no standard, those before version 4 are never doubtful, those before version 6
-/// have no commit, those before version 7 may have been linked with the unsolved build of an imported lab, and those
-/// before version 8 list no tasks without points, and may depend on the user's umask and lint flags.
-pub const FORMAT: u32 = 8;
+/// have no commit, those before version 7 may have been linked with the unsolved build of an imported lab, those
+/// before version 8 list no tasks without points, and may depend on the user's umask and lint flags, and those before
+/// version 9 have no origin.
+pub const FORMAT: u32 = 9;
 
 /// The first [`FORMAT`] of a release that keeps the results in `replaced/`.
 pub const FIRST_FORMAT_WITH_REPLACED: u32 = 6;
@@ -40,6 +42,9 @@ pub struct SubmissionScore {
     /// The file to which Canvas attaches the report, if the upload came from there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attachment: Option<Attachment>,
+    /// Which of the student's uploads was graded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
     /// The name of the lab's directory, such as `07-paxos`.
     pub lab: String,
     /// The points earned in the tests.

@@ -14,7 +14,9 @@ use crate::workspace::Files;
 use crate::workspace::selection::Selection;
 use anyhow::{Result, bail};
 use course_run::lab::Lab;
+use simnet::TraceHash;
 use std::collections::BTreeSet;
+use std::hash::Hasher;
 
 /// The deepest nesting of a student's own modules for which files without directories are placed.
 const MAX_MODULE_DEPTH: usize = 4;
@@ -74,6 +76,24 @@ fn read_contents(upload: &Upload, lab: &Lab, starter: &Tree) -> Contents {
         offer.versions.keys().any(|file| starter.contains_key(&lab.file(file)))
     });
     contents
+}
+
+/// Returns a hash of the code and the design documents in `upload`, or `None` if it has neither. The hash does not depend
+/// on the names of the files, on how they were packed, or on the release of the course.
+pub fn hash_of_contents(upload: &Upload, lab: &Lab, starter: &Tree) -> Option<String> {
+    let contents = read_contents(upload, lab, starter);
+    let mut texts: BTreeSet<&Vec<u8>> = contents.documents.iter().map(|document| &document.bytes).collect();
+    texts.extend(contents.sources.iter().flat_map(|source| source.found.files.values()));
+    if texts.is_empty() {
+        return None;
+    }
+
+    let mut hash = TraceHash::default();
+    for text in texts {
+        hash.write_u64(text.len() as u64);
+        hash.write(text);
+    }
+    Some(format!("{:016x}", hash.finish()))
 }
 
 /// Like [`read`], but also returns the text of the student's design document, and fails if the machine could not read

@@ -26,7 +26,7 @@ const SECOND_TITLES: [&str; 2] = ["Lab 1 (part 2)", "Lab 1 (2)"];
 enum Step {
     GradeClass,
     LateUpload,
-    /// Passes a file of manual points, then one with another column, and then one with other students.
+    /// Passes a file of manual points, and then one with another column, which is refused.
     ManualPoints,
     /// A student joins, and the instructor enters a grade in Canvas.
     NewRoster,
@@ -55,6 +55,8 @@ struct Term {
     assignments: [Assignment; 2],
     /// The index of the assignment that the instructor works on.
     week: usize,
+    /// The last ID that Canvas has given to a file.
+    attachment_id: u32,
 }
 
 #[test]
@@ -86,6 +88,7 @@ impl Term {
                 Assignment::new('b', SECOND_TITLES[seed as usize % 2]),
             ],
             week: 0,
+            attachment_id: 50_000,
         }
     }
 
@@ -114,9 +117,12 @@ impl Term {
             Step::GradeClass => (vec![self.download(&students[1..])], true),
             Step::LateUpload => (vec![self.download(&students[..1])], false),
             Step::ManualPoints => {
-                self.enter_manual_points("design", &students[..2]);
-                self.enter_manual_points("practical", &students[..2]);
-                return self.enter_manual_points("practical", &students[1..3]);
+                self.enter_manual_points();
+                let other = self.write("late.csv", &format!("id,late\n{},-1\n", students[0]));
+                let refused =
+                    fixture::output_of(&mut self.command(vec!["--manual".to_owned(), other], false));
+                refused.expect_usage_error(&["the column `design`"]);
+                (Vec::new(), true)
             }
             Step::Accept => match self.assignment().accept_one() {
                 Some(student) => (vec!["--accept".to_owned(), student.to_string()], false),
@@ -168,31 +174,25 @@ impl Term {
             Work::Endless => self.class.solution_with_body("loop { std::thread::park(); }"),
         };
         let prefix = format!("{}_{student}", name(student));
-        self.class.submit(&format!("{prefix}_{student}1_counter.rs"), &code);
+        self.attachment_id += 2;
+        self.class.submit(&format!("{prefix}_{}_counter.rs", self.attachment_id - 1), &code);
         if work == Work::Doubtful {
-            self.class.submit(&format!("{prefix}_{student}2_scratch.rs"), "fn unused() {}");
+            self.class.submit(&format!("{prefix}_{}_scratch.rs", self.attachment_id), "fn unused() {}");
         }
         self.assignment().submit(student, work);
     }
 
-    /// Enters random points for `students`, and asserts that exactly the points which this drops are named.
-    fn enter_manual_points(&mut self, column: &'static str, students: &[u32]) {
-        let mut text = format!("id,{column}/{MANUAL_POINTS}\n");
-        let mut manual = BTreeMap::new();
-        for &student in students {
+    /// Enters random points for all students.
+    fn enter_manual_points(&mut self) {
+        let mut text = format!("id,design/{MANUAL_POINTS}\n");
+        for student in self.students.clone() {
             let points = *self.random.pick(&[0, 1, MANUAL_POINTS]);
-            manual.insert(student, points);
+            self.assignment().manual.insert(student, points);
             text.push_str(&format!("{student},{points}\n"));
         }
-        let warning = format!("dropped from the column `{}`", self.assignment().manual_column);
-        let dropped = self.assignment().replace_manual_points(column, manual);
 
         let flags = vec!["--manual".to_owned(), self.write("manual.csv", &text)];
         let output = fixture::output_of(&mut self.command(flags, true));
-
-        for student in &self.students {
-            assert_eq!(is_named(&output, *student, &warning), dropped.contains(student), "{}", output.stderr);
-        }
         self.check_and_import(&output, true);
     }
 

@@ -54,8 +54,6 @@ pub struct Assignment {
     /// The number of changes to the tests of any part.
     pub course_version: u32,
     pub manual: BTreeMap<u32, u32>,
-    /// The column that has those points.
-    pub manual_column: &'static str,
     /// The grades that Canvas has now.
     pub canvas: BTreeMap<u32, u32>,
     /// The grades on the last roster that was passed to `grade`.
@@ -81,15 +79,6 @@ impl Assignment {
     /// Returns the heading of its column in Canvas, which ends in its ID.
     pub fn heading(&self) -> String {
         format!("{} ({})", self.title, u32::from(self.part))
-    }
-
-    /// Replaces the manual points, and returns the students who lose theirs in the earlier column.
-    pub fn replace_manual_points(&mut self, column: &'static str, points: BTreeMap<u32, u32>) -> Vec<u32> {
-        let mut dropped: Vec<u32> = self.manual.keys().copied().collect();
-        dropped.retain(|student| column != self.manual_column || !points.contains_key(student));
-        self.manual = points;
-        self.manual_column = column;
-        dropped
     }
 
     pub fn has_results(&self) -> bool {
@@ -144,6 +133,9 @@ impl Assignment {
         match submission.work {
             _ if submission.was_test_relaxed != self.is_test_relaxed => Expected::LeftOut("error: outdated"),
             Work::Doubtful if !submission.is_accepted => Expected::LeftOut("is held back"),
+            _ if !self.manual.is_empty() && !self.manual.contains_key(&student) => {
+                Expected::LeftOut("has no row")
+            }
             _ if self.roster.get(&student) == Some(&ENTERED_GRADE) => {
                 Expected::LeftOut("may have been entered")
             }

@@ -120,7 +120,7 @@ fn the_time_in_the_moodle_file_advances_only_with_the_score() {
     assert_eq!(results.moodle_rows(), [format!("Participant 11,Ada,a@example.org,6,12,{TIME},Good")]);
 
     // Moodle would skip a grade above the maximum, and one that is older than the last import.
-    results.run(&[], Flags { manual: Some("id,bonus\n11,5\n"), ..Flags::default() }).unwrap();
+    results.run(&[], Flags { manual: Some("id,bonus,comment\n11,5,\n"), ..Flags::default() }).unwrap();
     let row = &results.moodle_rows()[0];
     assert!(row.contains(",12,12,") && !row.contains(TIME), "{row}");
 }

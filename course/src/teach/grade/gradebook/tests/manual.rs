@@ -28,6 +28,7 @@ fn manual_points_count_in_every_total_and_survive_a_regrade() {
     assert!(results.read("students/leenew_1001/gradescope.json").contains("\"score\": 7.5"));
     assert!(results.read("results.json").contains("\"total\": 7.5"));
 
+    results.run(&[], with_manual("student,design,late,comment\n1001,,,\n1003,,,\n")).unwrap();
     results.run(&[], with_manual("student,points\n")).unwrap();
     assert!(results.read("students/leenew_1001/index.html").contains("6 of 6 points"));
 }
@@ -113,15 +114,49 @@ fn columns_that_are_probably_not_points_are_rejected() {
 }
 
 #[test]
-fn each_published_column_other_than_comment_is_named() {
+fn file_that_omits_saved_points_is_refused() {
     let results = Results::new();
-    let manual = "id,Comment,notes,Reason\n1001,Good,Resembles another solution,\n";
+    let manual = "id,design/4,late,comment\n1001,2,,Clear\n1003,1,,\n";
+    results.run(&[(ANNA, 4), ("boben_1003_6_a.zip", 5)], with_manual(manual)).unwrap();
+    let before = results.read("saved-manual.json");
 
-    for flags in [with_manual(manual), Flags::default()] {
-        let warnings = results.run(&[(ANNA, 4)], flags).unwrap();
-        let columns: Vec<&str> = warnings.iter().filter_map(|warning| warning.split('`').nth(1)).collect();
-        assert_eq!(columns, ["notes", "Reason"]);
+    for (manual, omitted) in [
+        ("id,late,comment\n1001,-1,Clear\n1003,,\n", "of:\n  the column `design`\nnext"),
+        ("id,design/4\n1001,2\n1003,1\n", "of:\n  the column `comment`\nnext"),
+        ("id,design/4,comment\n1001,2,Clear\n", "of:\n  the student boben_1003\nnext"),
+    ] {
+        let error = format!("{:#}", results.run(&[], with_manual(manual)).unwrap_err());
+
+        assert!(error.contains(omitted) && error.contains("leave the cell empty"), "{error}");
+        assert_eq!(results.read("saved-manual.json"), before);
     }
+}
+
+#[test]
+fn comment_with_another_row_is_refused() {
+    let results = Results::new();
+    results.run(&[(ANNA, 4), ("boben_1003_6_a.zip", 5)], Flags::default()).unwrap();
+
+    for manual in [
+        "id,design/4,comment\n1001,2,\"Good\n1003,1,Copied\"\n",
+        "id;comment\r\n1001;\"Good\r\nboben;Copied\"\r\n",
+        "id,comment\n1001,\"Good\n\"\"Bo, Ben\"\",Copied\"\n",
+        "comment,id\n\"Copied,1003\nGood\",1001\n",
+        "id,design/4,comment\n1001,2,\"Good\nmisspelled,1,Copied\"\n",
+    ] {
+        let error = format!("{:#}", results.run(&[], with_manual(manual)).unwrap_err());
+        assert!(error.contains("is a part of the comment"), "{manual}: {error}");
+    }
+    results.run(&[], with_manual("id,comment\n1001,\"Good\nleeanna, see me\nbut, not today\"\n")).unwrap();
+}
+
+#[test]
+fn student_without_a_row_of_manual_points_is_not_exported() {
+    let results = Results::new();
+
+    results.run(&[(ANNA, 4), ("boben_1003_6_a.zip", 5)], with_manual("id,design/4\n1001,2\n")).unwrap();
+
+    assert!(results.read("canvas.csv").ends_with("Possible,,,10\nleeanna,1001,,6\n"));
 }
 
 #[test]

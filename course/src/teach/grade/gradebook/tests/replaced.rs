@@ -53,7 +53,8 @@ fn interrupted_move_is_completed() {
     super::super::replaced::finish_move(results.folder.path()).unwrap();
     results.grade(&[(BEN, 3)], None, None).unwrap();
 
-    assert!(results.read("canvas.csv").ends_with("1003,,3\n\"Lee, Anna\",1001,,6\n"));
+    assert!(results.read("grades.csv").contains("boben_1003,01-x,3,"));
+    assert!(results.read("canvas.csv").ends_with("\"Lee, Anna\",1001,,6\n"));
 }
 
 #[test]
@@ -117,7 +118,10 @@ fn title_without_a_roster_changes_only_without_uploads() {
 fn title_of_several_selections_selects_none() {
     let mut results = first_week();
     results.select("03-z");
-    results.grade(&[(ANNA, 1)], None, Some("Paxos")).unwrap();
+    results.grade(&[(ANNA, 1)], None, Some("Raft")).unwrap();
+    // Only an earlier release can give two selections the same title.
+    files::write(&results.path("results.json"), results.read("results.json").replace("Raft", "Paxos"))
+        .unwrap();
     results.grade_another_lab();
 
     let error = super::super::titles::selection_of(results.folder.path(), "Paxos").unwrap_err();

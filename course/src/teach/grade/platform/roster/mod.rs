@@ -1,6 +1,7 @@
 //! The **roster**: the list of all students of a class, and how submissions are matched to it.
 
 mod encoding;
+mod group_column;
 mod hosted;
 mod index;
 pub mod parse;
@@ -31,6 +32,8 @@ pub struct Roster {
     pub supplement: Option<String>,
     /// The text with which the names of the class's uploads start, such as `cs-paxos-`. It may be empty.
     prefix: String,
+    /// The headings of a translated Moodle worksheet under which the groups may be.
+    possible_group_columns: Vec<String>,
     index: Index,
 }
 
@@ -62,6 +65,20 @@ impl Member {
     /// Whether a cell of the student's row equals `text`, apart from its case.
     fn has_cell(&self, text: &str) -> bool {
         self.cells.values().any(|cell| normalized(cell).eq_ignore_ascii_case(&normalized(text)))
+    }
+
+    /// Whether a platform may give this `name` to the student's own upload.
+    pub fn may_be_called(&self, name: &str) -> bool {
+        self.account.name.is_empty()
+            || self.aliases.contains(&simplified(name))
+            || is_named_after(name, &self.account.name)
+            || self.is_anonymous_name(name)
+    }
+
+    /// Whether `name` is the word that replaces the student's name in Moodle's anonymous grading.
+    fn is_anonymous_name(&self, name: &str) -> bool {
+        let word = self.identifier.trim_end_matches(|character: char| character.is_ascii_digit());
+        self.account.platform == Platform::Moodle && simplified(word) == simplified(name)
     }
 
     /// Returns the [`simplified`] names that refer to this student or to the student's group.
@@ -226,7 +243,12 @@ impl Roster {
             let mut found = self.members_at(self.index.with_id(&account.id));
             // In a group assignment, an ID counts only with the student's name, as older Moodle versions write it.
             if account.platform == Platform::Moodle && self.has_groups() {
-                found.retain(|member| name.contains(&simplified(&member.account.name)));
+                found.retain(|member| {
+                    let own_name = simplified(&member.account.name);
+                    !own_name.is_empty() && name.contains(&own_name)
+                });
+            } else if account.platform == Platform::Moodle {
+                found.retain(|member| member.may_be_called(&account.name));
             }
             return found;
         }

@@ -8,8 +8,8 @@ use crate::teach::grade::platform::account::{Account, Platform};
 use crate::teach::grade::platform::points::{Points, is_thousands_separator};
 use anyhow::{Context, Result, bail};
 use simnet::lab::operations::csv::unprotect;
-use simnet::text::warn;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// The characters that may separate the cells.
 pub const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
@@ -46,7 +46,7 @@ pub struct Row {
     pub cells: Vec<String>,
     /// The row as the file has it.
     record: Record,
-    /// Whether the row is in a copy that the tool has saved, whose quotation marks are not checked.
+    /// Whether the row is in a copy that the tool has saved, whose quotation marks and missing IDs are not checked.
     is_saved: bool,
 }
 
@@ -76,10 +76,10 @@ impl Row {
         }
     }
 
-    /// Returns the lines of the cell in `column` after its first one, each with its number in the file.
-    pub fn later_lines(&self, column: usize) -> Vec<(u64, &str)> {
+    /// Returns the lines of the cell in `column`, each with its number in the file.
+    pub fn lines(&self, column: usize) -> Vec<(u64, &str)> {
         let Some(cell) = self.record.cells.get(column) else { return Vec::new() };
-        (self.record.line_of(column)..).zip(cell.lines()).skip(1).collect()
+        (self.record.line_of(column)..).zip(cell.split(['\n', '\r'])).collect()
     }
 
     /// Fails if the name or ID in `column` has a line break. Two stray quotation marks have then joined several rows.
@@ -112,6 +112,8 @@ struct Columns {
     id: Option<usize>,
     name: Option<usize>,
     group: Option<usize>,
+    /// The columns that may hold the groups, if the headings do not show which one does.
+    possible_groups: Range<usize>,
 }
 
 /// Parses the text of a roster.
@@ -153,7 +155,8 @@ fn from_candidates(text: &str, mut candidates: [Vec<Row>; SEPARATORS.len()]) -> 
 /// Parses a list of names that has no header.
 fn one_name_per_line(rows: &[Row]) -> Result<Roster> {
     let header = Row::default();
-    let columns = Columns { platform: Platform::Other, id: None, name: Some(0), group: None };
+    let columns =
+        Columns { platform: Platform::Other, id: None, name: Some(0), group: None, possible_groups: 0..0 };
     Table { header: &header, rows: rows.iter().collect(), file: rows }.roster(&columns)
 }
 
@@ -261,8 +264,13 @@ impl<'a> Table<'a> {
             None if id == 1 => Some(0),
             column => column,
         };
-        let columns =
-            Columns { platform: Platform::Canvas, id: Some(id), name, group: self.column(&["groupname"]) };
+        let columns = Columns {
+            platform: Platform::Canvas,
+            id: Some(id),
+            name,
+            group: self.column(&["groupname"]),
+            possible_groups: 0..0,
+        };
 
         let assignments = self.canvas_assignments();
         Some(self.roster(&columns).map(|roster| Roster { assignments, ..roster }))
@@ -287,11 +295,6 @@ impl<'a> Table<'a> {
             Some(english) => english,
             None => self.translated_worksheet()?,
         };
-        if worksheet.max_grade.is_none() && !worksheet.uses_scale {
-            warn(
-                "warning: the roster has no readable maximum grade, so the scores in moodle.csv are not scaled",
-            );
-        }
         Some(self.roster(&columns).map(|roster| Roster { worksheet: Some(worksheet), ..roster }))
     }
 
@@ -308,12 +311,14 @@ impl<'a> Table<'a> {
         let name = self.column(&NAME_COLUMNS);
         let group = self.column(&["group"]);
         let worksheet = Worksheet { max_grade, uses_scale, ..Worksheet::default() };
-        Some((Columns { platform: Platform::Moodle, id: Some(id), name, group }, worksheet))
+        Some((
+            Columns { platform: Platform::Moodle, id: Some(id), name, group, possible_groups: 0..0 },
+            worksheet,
+        ))
     }
 
-    /// Recognizes a worksheet in another language by its cells. Its columns are the identifier, the name, any
-    /// profile fields, the status, the group if there is one, the grade, the maximum grade or the scale, and later the two
-    /// modification times.
+    /// Recognizes a worksheet in another language by its cells. Its columns are the identifier, the name, some that
+    /// depend on the assignment, the grade, the maximum grade or the scale, and later the two modification times.
     fn translated_worksheet(&self) -> Option<(Columns, Worksheet)> {
         let first = self.rows.first()?;
         let (prefix, _) = participant(first.get(0))?;
@@ -345,27 +350,12 @@ impl<'a> Table<'a> {
         Some((self.translated_columns(max), worksheet))
     }
 
-    /// Finds the name and the group in a translated worksheet that has the maximum grade in the column `max`.
+    /// Describes a translated worksheet that has the maximum grade in the column `max`.
     fn translated_columns(&self, max: usize) -> Columns {
-        let mut columns = Columns { platform: Platform::Moodle, id: Some(0), name: None, group: None };
-        // Only the identifier, the status and the grade precede the maximum.
-        if max <= 3 {
-            return columns;
-        }
-
         // An anonymous worksheet has the status, which has few different values, in place of the name.
-        if 2 * self.distinct_cells(1) > self.rows.len() {
-            columns.name = Some(1);
-        }
-
-        // The column before the grade holds the status if it directly follows the name or the email address.
-        let before_grade = max - 2;
-        let previous = before_grade - 1;
-        let is_status = columns.name == Some(previous) || self.cells(previous).any(|cell| cell.contains('@'));
-        if !is_status {
-            columns.group = Some(before_grade);
-        }
-        columns
+        let has_names = max > 3 && 2 * self.distinct_cells(1) > self.rows.len();
+        let name = if has_names { Some(1) } else { None };
+        Columns { platform: Platform::Moodle, id: Some(0), name, group: None, possible_groups: 2..max - 1 }
     }
 
     /// Returns the number of different values in `column`.
@@ -388,6 +378,7 @@ impl<'a> Table<'a> {
             id,
             name,
             group: self.column(&["group", "groupname", "team"]),
+            possible_groups: 0..0,
         }))
     }
 
@@ -410,7 +401,9 @@ impl<'a> Table<'a> {
                 members.push(Member { position: members.len(), ..member });
             }
         }
-        Ok(Roster { index: Index::of(&members), members, ..Roster::default() })
+        let headings = columns.possible_groups.clone().map(|column| self.header.get(column).to_owned());
+        let possible_group_columns = headings.collect();
+        Ok(Roster { index: Index::of(&members), members, possible_group_columns, ..Roster::default() })
     }
 
     /// Returns the columns that hold names, IDs, email addresses or groups.
@@ -453,11 +446,11 @@ impl<'a> Table<'a> {
                     row.line
                 );
             }
-            if !name.is_empty() {
-                warn(format_args!(
-                    "warning: ignored line {} of the roster, because `{name}` has no ID",
+            if !name.is_empty() && !row.is_saved {
+                bail!(
+                    "line {}: `{name}` has no ID; next: restore it, or delete the line if it is not a student's",
                     row.line
-                ));
+                );
             }
             return Ok(None);
         };
@@ -566,12 +559,9 @@ mod tests {
             uses_scale: false,
         };
         assert_eq!(worksheet, Some(expected.clone()));
-        assert_eq!((&*members[1].account.label(), &*members[1].group), ("Ben Bo_12", "Blau"));
+        assert_eq!(members[1].account.label(), "Ben Bo_12");
         let with_scale = roster(&text.replace("20,00", "\"nein\nja\"")).unwrap();
         assert_eq!(with_scale.worksheet, Some(Worksheet { uses_scale: true, max_grade: None, ..expected }));
-        assert!(with_scale.has_groups());
-        let without_groups = text.replace("Gruppe;", "").replace("Rot;", "").replace("Blau;", "");
-        assert!(!roster(&without_groups).unwrap().has_groups());
     }
 
     #[test]
@@ -590,6 +580,7 @@ mod tests {
     fn unusable_rosters_are_rejected_with_the_cause() {
         for (text, cause) in [
             ("Student,ID,Section\nAnna,1.23E+11,A\n", "line 2: `1.23E+11` is not a student's ID"),
+            ("Student,ID,Section\nAnna,,A\n", "line 2: `Anna` has no ID"),
             ("Student,ID,Section\n", "no students"),
             ("", "no students"),
             ("name,id\n\"Lee, Anna,1\nBen,2\n\"Do, Cy\",3\n", "line 2: a cell opens with a quotation mark"),

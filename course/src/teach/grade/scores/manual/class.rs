@@ -69,9 +69,9 @@ impl<'a> Class<'a> {
         Ok(found)
     }
 
-    /// Returns whether `name` may refer to a student.
-    pub fn has(&self, name: &str) -> bool {
-        !self.named(name).is_empty()
+    /// Returns the positions of the rows that any of `names` may refer to.
+    pub fn all_named(&self, names: &[String]) -> BTreeSet<usize> {
+        names.iter().flat_map(|name| self.named(name)).collect()
     }
 
     /// Returns the rows that `name` may refer to. A row's own name is preferred over an ID, and that over the names,

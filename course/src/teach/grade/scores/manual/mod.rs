@@ -24,10 +24,13 @@ const REPEATABLE_COLUMN: &str = "points";
 pub struct ManualPoints {
     /// The columns of the file, without points.
     items: Vec<Item>,
-    /// The headings of the columns, other than `comment`, whose text the students see.
+    /// The headings such as `notes` under which an earlier release has accepted comments.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_comments: Vec<String>,
     students: Vec<Entry>,
+    /// Whether the file that was just read has a column of comments.
+    #[serde(skip)]
+    has_comments: bool,
     /// The index in `students` of each key. For saved points, [`rematch`](Self::rematch) fills it.
     #[serde(skip)]
     positions: BTreeMap<StudentKey, usize>,
@@ -72,23 +75,19 @@ impl ManualPoints {
     pub fn read(path: &Path, class: &[SubmissionScore], roster: Option<&Roster>) -> Result<Self> {
         let context = || format!("cannot use {} as manual points", path.display());
         let sheet = Sheet::read(path).with_context(context)?;
-        let mut manual = ManualPoints {
-            items: sheet.items,
-            other_comments: sheet.other_comments,
-            ..ManualPoints::default()
-        };
+        let mut manual =
+            ManualPoints { items: sheet.items, has_comments: sheet.has_comments, ..ManualPoints::default() };
         let names = Class::new(class, roster);
-        for QuotedRow { line, within, names: cells } in &sheet.quoted_rows {
-            if let Some(name) = cells.iter().find(|cell| names.has(cell)) {
-                simnet::text::warn(format_args!(
-                    "warning: line {line} of {} looks like a row for `{name}`, but is a part of the comment in the row on \
-                     line {within}, whose student will see it; next: check that comment's quotation marks",
-                    path.display()
+
+        let mut problems = Vec::new();
+        for quoted in &sheet.quoted_rows {
+            if let Some(name) = swallowed_student(quoted, &names) {
+                problems.push(format!(
+                    "  line {}: this row for `{name}` is a part of the comment in the row on line {}, whose student would see it; next: correct that comment's quotation marks, or reword the line",
+                    quoted.line, quoted.within
                 ));
             }
         }
-
-        let mut problems = Vec::new();
         for row in &sheet.rows {
             if let Err(problem) = manual.add(row, &names) {
                 problems.push(format!("  line {}: {problem}", row.line));
@@ -159,23 +158,33 @@ impl ManualPoints {
     /// Matches saved points with the rows of the class again, because a new upload or a new roster can change
     /// a student's name or ID. Fails if a student is no longer in the class.
     pub fn rematch(&mut self, class: &[SubmissionScore], roster: Option<&Roster>) -> Result<()> {
+        if let Some(student) = self.remove_unmatched(class, roster).first() {
+            bail!(
+                "the saved manual points of {student} no longer match one student; next: pass a corrected file to --manual"
+            );
+        }
+        Ok(())
+    }
+
+    /// Like [`rematch`](Self::rematch), but removes the students who are no longer in the class, and returns their names.
+    pub fn remove_unmatched(&mut self, class: &[SubmissionScore], roster: Option<&Roster>) -> Vec<String> {
         let keys: BTreeSet<StudentKey> = class.iter().map(SubmissionScore::key).collect();
         let class = Class::new(class, roster);
+        let mut unmatched = Vec::new();
         self.positions.clear();
-        for (position, entry) in self.students.iter_mut().enumerate() {
+        for mut entry in std::mem::take(&mut self.students) {
             if !keys.contains(&entry.key) {
                 let found = class.find(std::slice::from_ref(&entry.student));
                 let Ok([row]) = found.as_deref() else {
-                    bail!(
-                        "the saved manual points of {} no longer match one student; next: pass a corrected file to --manual",
-                        entry.student
-                    );
+                    unmatched.push(entry.student);
+                    continue;
                 };
                 entry.key = row.key();
             }
-            self.positions.entry(entry.key.clone()).or_insert(position);
+            self.positions.entry(entry.key.clone()).or_insert(self.students.len());
+            self.students.push(entry);
         }
-        Ok(())
+        unmatched
     }
 
     /// Returns the manual points of the student in `row`, or `None` if the class has no manual points.
@@ -192,33 +201,59 @@ impl ManualPoints {
         self.students.is_empty()
     }
 
-    /// Returns, by column, the students who have an entry here, but none in `new`. A column that raises the maximum
-    /// counts even if it is empty.
-    pub fn dropped_by(&self, new: &ManualPoints) -> BTreeMap<&str, Vec<&str>> {
-        let mut dropped: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for entry in &self.students {
-            let new_score = match new.positions.get(&entry.key) {
-                Some(&position) => new.students[position].score.clone(),
-                None if new.is_empty() => ManualScore::default(),
-                None => new.blank_score(),
-            };
+    /// Whether a column raises the maximum, and the student in `row` has no entry.
+    pub fn lacks_row_for(&self, row: &SubmissionScore) -> bool {
+        self.index_of(row).is_none() && self.score_of(row).is_some_and(|score| score.is_incomplete())
+    }
 
-            for item in &entry.score.items {
-                let new_item =
-                    new_score.items.iter().find(|other| other.name.eq_ignore_ascii_case(&item.name));
-                let is_dropped = match new_item {
-                    Some(new_item) => item.points.is_some() && new_item.points.is_none(),
-                    None => item.points.is_some() || item.possible.is_some(),
-                };
-                if is_dropped {
-                    dropped.entry(&item.name).or_default().push(&entry.student);
+    /// Fails if this file omits a column or a student for which points or a comment are `saved`.
+    pub fn ensure_covers(&self, saved: &ManualPoints) -> Result<()> {
+        let mut columns = BTreeSet::new();
+        let mut students = Vec::new();
+        for entry in saved.students.iter().filter(|entry| !entry.score.is_empty()) {
+            if !self.positions.contains_key(&entry.key) {
+                students.push(entry.student.as_str());
+            }
+            for item in entry.score.items.iter().filter(|item| item.points.is_some()) {
+                if find_item(&self.items, &item.name).is_none() {
+                    columns.insert(item.name.as_str());
+                }
+            }
+            if !entry.score.comment.is_empty() && !self.has_comments {
+                columns.insert("comment");
+            }
+        }
+
+        let mut omitted = String::new();
+        for column in columns {
+            omitted.push_str(&format!("  the column `{column}`\n"));
+        }
+        for student in students {
+            omitted.push_str(&format!("  the student {student}\n"));
+        }
+        ensure!(
+            omitted.is_empty(),
+            "it replaces all saved points and comments, but omits those of:\n{omitted}next: pass one file with all columns and students. To clear something on purpose, keep its row and its column, and leave the cell empty; a later file may then omit them"
+        );
+        Ok(())
+    }
+
+    /// Returns, by column, the students who have points or a comment here, but an empty cell in `new`.
+    pub fn cleared_by(&self, new: &ManualPoints) -> BTreeMap<&str, Vec<&str>> {
+        let mut cleared: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for entry in &self.students {
+            let Some(&position) = new.positions.get(&entry.key) else { continue };
+            let new_score = &new.students[position].score;
+            for item in entry.score.items.iter().filter(|item| item.points.is_some()) {
+                if find_item(&new_score.items, &item.name).is_some_and(|item| item.points.is_none()) {
+                    cleared.entry(&item.name).or_default().push(&entry.student);
                 }
             }
             if !entry.score.comment.is_empty() && new_score.comment.is_empty() {
-                dropped.entry("comment").or_default().push(&entry.student);
+                cleared.entry("comment").or_default().push(&entry.student);
             }
         }
-        dropped
+        cleared
     }
 
     fn index_of(&self, row: &SubmissionScore) -> Option<usize> {
@@ -228,4 +263,17 @@ impl ManualPoints {
     fn blank_score(&self) -> ManualScore {
         ManualScore { items: self.items.clone(), comment: String::new() }
     }
+}
+
+fn find_item<'a>(items: &'a [Item], name: &str) -> Option<&'a Item> {
+    items.iter().find(|item| item.name.eq_ignore_ascii_case(name))
+}
+
+/// Returns the name in a line of a comment, if the line is a row: it has points, or it names another student.
+fn swallowed_student<'a>(quoted: &'a QuotedRow, class: &Class<'_>) -> Option<&'a String> {
+    if quoted.has_points {
+        return quoted.names.first();
+    }
+    let own = class.all_named(&quoted.own_names);
+    quoted.names.iter().find(|name| !class.all_named(std::slice::from_ref(name)).is_subset(&own))
 }

@@ -14,8 +14,10 @@ use anyhow::{Context, Result, bail, ensure};
 use std::path::Path;
 
 /// The simplified headings of the columns that hold comments.
-const COMMENT_COLUMNS: [&str; 8] =
-    ["comment", "comments", "feedback", "note", "notes", "reason", "remark", "remarks"];
+const COMMENT_COLUMNS: [&str; 3] = ["comment", "comments", "feedback"];
+
+/// The simplified headings of columns whose text may or may not be meant for the student.
+const NOTE_COLUMNS: [&str; 5] = ["note", "notes", "reason", "remark", "remarks"];
 
 /// The simplified headings of columns that would be counted twice or wrongly if they were added to a score.
 const DERIVED_COLUMNS: [&str; 8] =
@@ -25,11 +27,11 @@ const DERIVED_COLUMNS: [&str; 8] =
 pub struct Sheet {
     /// The columns of points.
     pub items: Vec<Item>,
-    /// The headings of the columns of comments, other than `comment`.
-    pub other_comments: Vec<String>,
+    /// Whether there is a column of comments.
+    pub has_comments: bool,
     /// The rows below the header.
     pub rows: Vec<Row>,
-    /// The later lines of comments that have the form of a row.
+    /// The lines of comments that have the form of a row.
     pub quoted_rows: Vec<QuotedRow>,
 }
 
@@ -41,6 +43,10 @@ pub struct QuotedRow {
     pub within: u64,
     /// The cells that would identify the student.
     pub names: Vec<String>,
+    /// The cells that identify the student of the row that has the comment.
+    pub own_names: Vec<String>,
+    /// Whether the line has a cell for each column, and valid points in those of points, which are not all empty.
+    pub has_points: bool,
 }
 
 /// One row of the file.
@@ -93,17 +99,13 @@ impl Sheet {
         let mut quoted_rows = Vec::new();
         // Files that were pasted together repeat the header.
         for row in table.iter().filter(|row| row.cells != header.cells) {
-            rows.push(parse_row(row, &columns).with_context(|| format!("line {}", row.line))?);
-            quoted_rows.extend(rows_within_comments(row, &columns, separator));
+            let parsed = parse_row(row, &columns).with_context(|| format!("line {}", row.line))?;
+            quoted_rows.extend(rows_within_comments(row, &parsed.names, &columns, separator));
+            rows.push(parsed);
         }
 
-        let mut other_comments = Vec::new();
-        for (heading, column) in header.cells.iter().zip(&columns) {
-            if matches!(column, Column::Comment) && !heading.eq_ignore_ascii_case("comment") {
-                other_comments.push(heading.clone());
-            }
-        }
-        Ok(Sheet { items, other_comments, rows, quoted_rows })
+        let has_comments = columns.iter().any(|column| matches!(column, Column::Comment));
+        Ok(Sheet { items, has_comments, rows, quoted_rows })
     }
 }
 
@@ -138,6 +140,10 @@ fn column(heading: &str) -> Result<Column> {
     if COMMENT_COLUMNS.contains(&&*simplified(heading)) {
         return Ok(Column::Comment);
     }
+    ensure!(
+        !NOTE_COLUMNS.contains(&&*simplified(heading)),
+        "the column `{heading}` may be private, but all text in this file is shown to its student; next: name it `comment` to publish it, or delete it"
+    );
     let (name, possible) = match heading.rsplit_once('/') {
         Some((name, max)) => {
             let max = Points::parse(max.trim()).with_context(|| {
@@ -181,20 +187,43 @@ fn parse_row(cells: &roster::Row, columns: &[Column]) -> Result<Row> {
     Ok(row)
 }
 
-/// Returns the later lines of the cells of `row` that contain the separator. Only a comment may have several lines.
-fn rows_within_comments(row: &roster::Row, columns: &[Column], separator: char) -> Vec<QuotedRow> {
+/// Returns the lines that contain the separator, in the cells of `row` that have several lines. Only a comment may.
+fn rows_within_comments(
+    row: &roster::Row,
+    own_names: &[String],
+    columns: &[Column],
+    separator: char,
+) -> Vec<QuotedRow> {
     let mut found = Vec::new();
-    for (line, text) in (0..columns.len()).flat_map(|index| row.later_lines(index)) {
-        if !text.contains(separator) {
-            continue;
-        }
-        let mut names = Vec::new();
-        for (column, cell) in columns.iter().zip(text.split(separator)) {
-            if matches!(column, Column::Student) {
-                names.push(cell.trim().to_owned());
+    for index in (0..columns.len()).filter(|index| row.lines(*index).len() > 1) {
+        for (position, (line, text)) in row.lines(index).into_iter().enumerate() {
+            let Some(cells) = roster::rows(text, separator).pop() else { continue };
+            if cells.cells.len() < 2 {
+                continue;
             }
+
+            // The first line would be the end of a row, from the comment's column on.
+            let first_column = if position == 0 { index } else { 0 };
+            let mut names = Vec::new();
+            let mut points = Vec::new();
+            for (column, cell) in columns[first_column..].iter().zip(&cells.cells) {
+                match column {
+                    _ if cell.is_empty() => {}
+                    Column::Student => names.push(cell.clone()),
+                    Column::Points(_) => points.push(Points::parse_signed(cell)),
+                    Column::Comment | Column::Unnamed => {}
+                }
+            }
+            let is_complete = cells.cells.len() >= columns.len();
+            let has_points = is_complete && !points.is_empty() && points.iter().all(Option::is_some);
+            found.push(QuotedRow {
+                line,
+                within: row.line,
+                names,
+                own_names: own_names.to_vec(),
+                has_points,
+            });
         }
-        found.push(QuotedRow { line, within: row.line, names });
     }
     found
 }
@@ -258,7 +287,7 @@ mod tests {
 
     #[test]
     fn other_headings_count_as_points() {
-        let text = "student,points,Question 2,Q3 points,demo (week 3),latency,Deductions,remark\nanna,1,1,1,1,1,-1,\n";
+        let text = "student,points,Question 2,Q3 points,demo (week 3),latency,Deductions,feedback\nanna,1,1,1,1,1,-1,\n";
         assert_eq!(Sheet::parse(text).unwrap().items.len(), 6);
     }
 
@@ -286,6 +315,7 @@ mod tests {
             ("student,points,part_a,design/20\n", "the tests would count twice"),
             ("student,Late (10%)\n", "name it `Late`,"),
             ("student,points,remark,id,name,late\n", "the tests would count twice"),
+            ("student,Notes\n", "may be private"),
             ("student,design/x\n", "no valid maximum"),
             ("student,design,design\n", "two columns"),
             ("student,design\n,5\n", "names no student"),

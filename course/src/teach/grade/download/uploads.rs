@@ -70,7 +70,7 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
     Ok(Download { _extracted: extracted, ..download })
 }
 
-/// Whether `path`, which has these entries, is a new upload of a student who has a row or is on the roster.
+/// Whether `path`, which has these entries, is a new upload of a student with a row or on the roster.
 fn is_named_like_a_row(path: &Path, entries: &[PathBuf], known: &KnownClass) -> bool {
     let name = name_of(path);
     let student = archive::stem(&name).unwrap_or(&name);

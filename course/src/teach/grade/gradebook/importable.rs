@@ -53,7 +53,7 @@ pub enum LeftOut {
     AbsentUnchecked,
     /// The student submitted nothing, but may belong to a group whose upload names another member.
     AbsentOrInGroup,
-    /// The student submitted nothing, but an upload that matches nobody on the roster may be theirs.
+    /// The student submitted nothing, but an upload that matches no student on the roster may be theirs.
     AbsentOrUnmatched,
     /// The student has no test results, but a higher score was exported, so the results may have been lost.
     AbsentWithHigherExport,

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the numbers in handouts and appendixes with the reference solutions.
 
-Run it in the repository's root. Arguments select checks by name: `.ci/measurements.py solution_sizes`.
+Run it in the repository's root. Arguments select checks by name: `.ci/measurements.py kademlia_hops`.
 Each check yields a document and a text that the document must contain.
 Real times and memory are not compared.
 """
@@ -13,18 +13,10 @@ import statistics
 import subprocess
 import sys
 import tempfile
-from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "mininet"))
-
-import handout
-
 Claims = Iterator[tuple[str, str]]
-
-TASK = re.compile(r"// solution: begin — Part (\w)[^\n]*\n(.*?)// solution: end", re.DOTALL)
-WHOLE_FILE_TASK = re.compile(r"// solution: file — Part (\w)")
 
 
 def cargo(*arguments: str) -> str:
@@ -53,35 +45,6 @@ def run_study(experiment: str, scratch: Path, *flags: str) -> tuple[list[dict[st
 
 def select(runs: list[dict[str, str]], column: str, value: str) -> list[dict[str, str]]:
     return [run for run in runs if run[column] == value]
-
-
-def tasks(source: str) -> list[tuple[str, str]]:
-    """Returns the part and the code of each task. A whole-file task is the code outside its subtasks."""
-    found: list[tuple[str, str]] = TASK.findall(source)
-    if whole_file := WHOLE_FILE_TASK.match(source):
-        found.append((whole_file[1], TASK.sub("", source)))
-    return found
-
-
-def solution_sizes(_scratch: Path) -> Claims:
-    """The lines of each part's reference solution, without comments and blank lines."""
-    pages = [page for lab in sorted(Path().glob("[0-9][0-9]-*/")) for page in handout.pages(lab)]
-    for page in pages:
-        text = handout.read(page)
-        if not re.search(r"\| \d+ lines \|", text):
-            continue  # This page states no sizes.
-        sizes: Counter[str] = Counter()
-        for source in Path(page.parts[0], "src").rglob("*.rs"):
-            for part, body in tasks(source.read_text()):
-                lines = [line.strip() for line in body.splitlines()]
-                sizes[part] += sum(1 for line in lines if line and not line.startswith("//"))
-
-        if re.search(r"(?m)^\| \| total \|.* lines \|$", text):
-            sizes[""] = sum(sizes.values())  # The row of the total has no part.
-        for part, size in sorted(sizes.items()):
-            row = re.search(rf"(?m)^\| ?({part}|\[Part {part}\]\S+) \|.* \| (?=\d+ lines \|$)", text)
-            start = row.group() if row else f"| {part} | … | "
-            yield str(page), f"{start}{size} lines |"
 
 
 def kademlia_lookups(scratch: Path) -> Claims:
@@ -273,7 +236,6 @@ def byzantine_timeouts(scratch: Path) -> Claims:
 
 
 CHECKS: list[Callable[[Path], Claims]] = [
-    solution_sizes,
     kademlia_lookups,
     kademlia_hops,
     multicast_bytes,

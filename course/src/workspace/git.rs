@@ -1,7 +1,7 @@
 //! Runs git, and queries the repository of a workspace.
 
-use crate::tree::File;
-use anyhow::{Context, Result};
+use crate::tree::{self, File, Tree};
+use anyhow::{Context, Result, ensure};
 use course_run::workspace::Workspace;
 use std::env;
 use std::io::Write;
@@ -50,6 +50,45 @@ pub fn merge_file(local: &File, base: &File, new: &File, flags: &[&str]) -> Resu
         Ok(output) if output.status.success() => Ok(Some(output.stdout)),
         _ => Ok(None),
     }
+}
+
+/// Returns what `git diff` with these `flags` prints in a repository whose files have changed from `before` to `after`.
+#[allow(dead_code, reason = "only instructors' commands use it")]
+pub fn diff(before: &Tree, after: &Tree, flags: &[&str]) -> Result<String> {
+    let scratch = tempfile::tempdir()?;
+    tree::set_mode(scratch.path(), 0o700)?;
+    tree::write(&scratch.path().join("a"), before)?;
+    tree::write(&scratch.path().join("b"), after)?;
+
+    let mut git = with_defaults();
+    git.current_dir(scratch.path()).args([
+        "diff",
+        "--no-index",
+        "--no-prefix",
+        "--no-ext-diff",
+        "--no-renames",
+        "--abbrev=12",
+    ]);
+    let output =
+        git.env_remove("GIT_DIFF_OPTS").args(flags).args(["a", "b"]).output().context("cannot run `git`")?;
+    // The status is 1 if the files differ.
+    ensure!(
+        matches!(output.status.code(), Some(0 | 1)),
+        "{}",
+        String::from_utf8_lossy(&output.stderr).trim()
+    );
+
+    // For an added or a removed file, git names the same directory twice.
+    let mut diff = String::from_utf8(output.stdout)?;
+    for path in before.keys().chain(after.keys()) {
+        for dir in ["a", "b"] {
+            diff = diff.replace(
+                &format!("diff --git {dir}/{path} {dir}/{path}\n"),
+                &format!("diff --git a/{path} b/{path}\n"),
+            );
+        }
+    }
+    Ok(diff)
 }
 
 /// Writes `file` to a temporary file that only this user can read.

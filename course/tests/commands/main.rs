@@ -10,6 +10,7 @@ mod experiments;
 mod explore;
 mod failed_updates;
 mod fairness;
+mod fix;
 mod generated;
 mod git_habits;
 mod given_copies;

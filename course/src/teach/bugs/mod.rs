@@ -4,8 +4,10 @@
 //! which bug is called the kill matrix. Each correct variant must pass every test.
 
 pub mod bug;
+mod merge;
 mod model_check;
 pub mod patch;
+pub mod repair;
 mod score;
 pub mod variant;
 

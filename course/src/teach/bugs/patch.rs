@@ -2,7 +2,7 @@
 //! `git diff`. Wrong solutions and correct variants are stored in this format.
 
 use crate::teach::starter::regions::SyntaxError;
-use crate::tree;
+use crate::tree::{self, Tree};
 use anyhow::{Context, Result, bail, ensure};
 use course_run::lab::Lab;
 use course_run::workspace::files;
@@ -87,6 +87,11 @@ pub fn changed_files(text: &str) -> Vec<String> {
     files
 }
 
+/// Returns the position at which the header of a patch ends.
+pub fn start_of_diff(text: &str) -> usize {
+    text.split_inclusive('\n').take_while(|line| !line.starts_with("diff --git ")).map(str::len).sum()
+}
+
 /// Parses every patch in `dir`. A missing directory counts as empty.
 pub fn read_all<T>(dir: &Path, parse: fn(&str, &Path) -> Result<T, SyntaxError>) -> Result<Vec<T>> {
     let mut patches = Vec::new();
@@ -111,9 +116,14 @@ pub fn natural_order(id: &str) -> (String, u64, String) {
 /// Returns the contents that the patch at `path` gives to the `files` that it changes, without modifying the workspace
 /// at `root`. A file that it deletes is left out.
 pub fn patched<'a>(path: &Path, files: &'a [String], root: &Path) -> Result<BTreeMap<&'a str, String>> {
+    patched_tree(path, files, &tree::read_existing(root, files.iter().map(String::as_str))?)
+}
+
+/// Like [`patched`], but applies the patch to the files in `base`.
+pub fn patched_tree<'a>(path: &Path, files: &'a [String], base: &Tree) -> Result<BTreeMap<&'a str, String>> {
     let scratch = tempfile::tempdir()?;
     tree::set_mode(scratch.path(), 0o700)?;
-    tree::write(scratch.path(), &tree::read_existing(root, files.iter().map(String::as_str))?)?;
+    tree::write(scratch.path(), base)?;
     apply(path, scratch.path(), false).with_context(|| format!("{} does not apply", path.display()))?;
 
     let mut patched = BTreeMap::new();

@@ -1,10 +1,11 @@
 //! Checks the wrong solutions (patches that plant a bug): each must have a valid header, name existing tests
 //! and still apply, and every task must have one. Also checks the correct variants and the equivalent mutants.
 
+use super::fix::RepairedPatch;
 use super::{Checked, Linter};
 use crate::teach::bugs::bug::{self, Bug};
-use crate::teach::bugs::patch;
 use crate::teach::bugs::variant::{self, Variant};
+use crate::teach::bugs::{patch, repair};
 use crate::teach::mutants::{self, equivalent};
 use crate::teach::starter::regions::SyntaxError;
 use crate::teach::starter::{hint_data, whole_file};
@@ -13,10 +14,20 @@ use crate::workspace::tasks::Task;
 use anyhow::Result;
 use course_run::lab::{Lab, Practical};
 use course_run::show;
+use course_run::workspace::Workspace;
 use simnet::lab::result::table;
 use simnet::nearest;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+
+/// The directories outside the labs whose patches the slow suites of CI apply to the whole workspace.
+const OTHER_PATCHES: [&str; 2] = ["simnet/mutants", "peers/designs/patches"];
+
+/// A patch of a slow suite whose paths are relative to its own directory.
+const CAPSTONE_PATCH: &str = "peers/capstone/mistakes.patch";
+
+/// The remedy for a patch that `--fix` cannot repair.
+const BY_HAND: &str = "make the change by hand, regenerate the diff with `git diff`, and keep the header";
 
 /// Lists the wrong solutions that only tests of later parts catch, unless a `Later:` line explains why.
 ///
@@ -93,23 +104,32 @@ pub fn count(labs: &[Lab]) -> Result<usize> {
 
 /// Checks the header and the diff of each wrong solution and variant of `lab`, and its equivalent mutants.
 pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
-    let workspace = linter.workspace;
     // Requiring a wrong solution per task is opt-in: a course enables it by setting `untested` to the list of
     // exempt labs.
     let exempt: Option<Vec<String>> =
-        workspace.metadata("course-check", "untested").and_then(|labs| labs.try_into().ok());
+        linter.workspace.metadata("course-check", "untested").and_then(|labs| labs.try_into().ok());
     if exempt.is_some_and(|labs| !labs.contains(&lab.folder.name)) {
         check_tasks(linter, lab);
     }
 
+    check_patches(linter, lab)?;
+    check_model_checker_lines(linter, lab);
+    check_equivalent_mutants(linter, lab);
+    Ok(())
+}
+
+/// Checks each wrong solution and variant of `lab` by itself.
+pub fn check_patches(linter: &mut Linter, lab: &Lab) -> Result<()> {
+    let workspace = linter.workspace;
     let mut seen: BTreeMap<String, String> = BTreeMap::new();
     for path in bug::paths(&lab.folder.path)? {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let mut file = linter.file(lab.file(&format!("bugs/{name}")));
+        let mut file = linter.file(bug::in_workspace(lab, &path));
         let Some(bug) = parsed(Bug::parse(&file.text, &path), &mut file) else { continue };
         check_id(&mut file, "Bug", &bug.id, &mut seen);
         check_bug(&mut file, lab, &bug);
-        check_applies(&mut file, &path, &workspace.root);
+        if check_applies(&mut file, &path, workspace) {
+            linter.repaired.push(RepairedPatch { lab: lab.short(), id: bug.id });
+        }
     }
 
     for path in tree::listed(&lab.folder.path.join(variant::DIR), "patch")? {
@@ -118,11 +138,61 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
         let Some(variant) = parsed(Variant::parse(&file.text, &path), &mut file) else { continue };
         check_id(&mut file, "Variant", &variant.id, &mut seen);
         check_variant(&mut file, lab, &variant);
-        check_applies(&mut file, &path, &workspace.root);
+        if check_applies(&mut file, &path, workspace) {
+            linter.repaired.push(RepairedPatch { lab: lab.short(), id: variant.id });
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the patches in [`OTHER_PATCHES`] and the [`CAPSTONE_PATCH`] apply.
+pub fn check_other_patches(linter: &mut Linter) -> Result<()> {
+    let workspace = linter.workspace;
+    for dir in OTHER_PATCHES {
+        for path in tree::listed(&workspace.root.join(dir), "patch")? {
+            let name = format!("{dir}/{}", path.file_name().unwrap_or_default().display());
+            let mut file = linter.file(name);
+            if !patch::changed_files(&file.text).is_empty() {
+                check_applies(&mut file, &path, workspace);
+            }
+        }
     }
 
-    check_equivalent_mutants(linter, lab);
+    let path = workspace.root.join(CAPSTONE_PATCH);
+    if path.is_file()
+        && let Some(package) = path.parent()
+        && let Err(error) = patch::apply(&path, package, true)
+    {
+        linter.file(CAPSTONE_PATCH).at_line(
+            1,
+            &format!("{error:#}"),
+            "a diff that applies to its package",
+            BY_HAND,
+        );
+    }
     Ok(())
+}
+
+/// Checks that either all wrong solutions of `lab` or none have a line `Check:`, because `bugs --check` needs it in each.
+fn check_model_checker_lines(linter: &mut Linter, lab: &Lab) {
+    // An invalid header is reported separately.
+    let Ok(bugs) = bug::all(&lab.folder.path) else { return };
+    if bugs.iter().all(|bug| bug.check.is_none()) {
+        return;
+    }
+    let expected = format!(
+        "the arguments with which `{} check` finds the bug, or `no, ` and the reason why it cannot, as in the lab's other patches",
+        lab.sheet.topic
+    );
+    for bug in bugs.iter().filter(|bug| bug.check.is_none()) {
+        let next = format!("add the line; then: cargo course bugs {} --check --only {}", lab.short(), bug.id);
+        linter.file(bug::in_workspace(lab, &bug.path)).at_line(
+            1,
+            "a header without `Check:`",
+            &expected,
+            &next,
+        );
+    }
 }
 
 /// Checks that a wrong solution names existing tests, and changes only the sources of its package.
@@ -187,16 +257,21 @@ fn check_id(file: &mut Checked, key: &str, id: &str, seen: &mut BTreeMap<String,
     }
 }
 
-fn check_applies(file: &mut Checked, path: &Path, root: &Path) {
-    if let Err(error) = patch::apply(path, root, true) {
-        let line = file.line(|line| line.starts_with("diff --git"));
-        let next = "make the change by hand, regenerate the diff with `git diff`, and keep the header";
-        file.at_line(
-            line,
-            &format!("{error:#}"),
-            "a diff that applies to the current reference solution",
-            next,
-        );
+/// Checks that the patch at `path` applies. Returns whether it does not, and `--fix` can repair it.
+fn check_applies(file: &mut Checked, path: &Path, workspace: &Workspace) -> bool {
+    let Err(error) = patch::apply(path, &workspace.root, true) else { return false };
+    let expected = "a diff that applies to the current reference solution";
+    match repair::merged_diff(workspace, path, &file.text) {
+        Ok(diff) => {
+            let start = patch::start_of_diff(&file.text);
+            file.correct(start..file.text.len(), &diff, &format!("{error:#}"), expected);
+            file.is_utf8
+        }
+        Err(reason) => {
+            let line = file.line(|line| line.starts_with("diff --git"));
+            file.at_line(line, &format!("{error:#}\nit cannot be repaired: {reason:#}"), expected, BY_HAND);
+            false
+        }
     }
 }
 

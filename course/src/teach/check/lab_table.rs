@@ -3,7 +3,9 @@
 //! A course without such a table passes.
 
 use super::Linter;
+use super::fix::range_of;
 use course_run::lab::{Folder, Lab};
+use std::ops::Range;
 use std::path::Path;
 
 /// The pages that may have a table of labs.
@@ -18,6 +20,8 @@ struct Row {
     /// The name of the lab's directory.
     lab: String,
     text: String,
+    /// The position on the page of the last three cells with their bars, unless one of them has other text than a number.
+    figures: Option<Range<usize>>,
 }
 
 /// Returns the rows on all of [`PAGES`], in that order.
@@ -36,10 +40,18 @@ fn parse_rows(page: &'static str, markdown: &str) -> Vec<Row> {
             && let Some((link_text, _)) = link.split_once("](")
             && let Some(folder) = Folder::read(Path::new(link_text))
         {
-            rows.push(Row { page, line, lab: folder.name, text: text.to_owned() });
+            let figures = figures_in(text).map(|figures| range_of(markdown, figures));
+            rows.push(Row { page, line, lab: folder.name, text: text.to_owned(), figures });
         }
     }
     rows
+}
+
+/// Returns the end of `row` that has its last three cells, if each of them is a number or is empty.
+fn figures_in(row: &str) -> Option<&str> {
+    let (start, _) = row.rmatch_indices('|').nth(3)?;
+    let figures = row[start..].trim_end();
+    if figures.chars().all(|c| c.is_ascii_digit() || "|. ".contains(c)) { Some(figures) } else { None }
 }
 
 /// Formats hours with at most two decimals, and without trailing zeros.
@@ -68,7 +80,13 @@ pub fn check(linter: &mut Linter, lab: &Lab) {
 
     let rows = all_rows(linter);
     for Problem { row, found } in problems(&rows, &lab.folder.name, &ending) {
-        linter.file(row.page).at_line(row.line, &found, &expected, "correct the table");
+        let mut page = linter.file(row.page);
+        match &row.figures {
+            Some(range) if row.lab == lab.folder.name => {
+                page.correct(range.clone(), &ending, &found, &expected)
+            }
+            _ => page.at_line(row.line, &found, &expected, "correct the table"),
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 mod bugs;
 mod exam;
 mod figures;
+mod fix;
 mod graded;
 mod handout;
 mod hints;
@@ -17,6 +18,7 @@ mod practical;
 mod primer;
 mod provided;
 mod recorded;
+mod sizes;
 mod solution;
 mod sources;
 mod starter;
@@ -30,13 +32,19 @@ use anyhow::{Result, bail};
 use course_run::lab::{self, Folder, Lab};
 use course_run::show;
 use course_run::workspace::Workspace;
+use fix::{Correction, RepairedPatch};
 use std::fs;
+use std::ops::Range;
 
 /// Arguments of `cargo course check`.
 #[derive(clap::Args)]
 pub struct Args {
     /// Check only this lab, which takes seconds: `7`, `07-paxos` or `paxos` [default: the whole course]
     lab: Option<String>,
+    /// First write the figures and tables that are calculated from lab.toml, paths.toml and the solutions, and repair the
+    /// patches that no longer apply
+    #[arg(long)]
+    fix: bool,
     /// Also generate and build the starter, and check that the expected tests fail in it (takes minutes); with a
     /// lab, build only that lab
     #[arg(long)]
@@ -54,6 +62,12 @@ pub struct Args {
 struct Linter<'a> {
     workspace: &'a Workspace,
     findings: Vec<Finding>,
+    /// What `--fix` would write.
+    corrections: Vec<Correction>,
+    /// The patches among the corrected files.
+    repaired: Vec<RepairedPatch>,
+    /// The command that writes the corrections.
+    fix_command: &'a str,
 }
 
 /// A file being checked, to which findings can be attached.
@@ -62,16 +76,30 @@ struct Checked<'a> {
     name: String,
     /// The contents. A missing file is treated as empty, and is reported by a separate check.
     text: String,
+    /// Whether `text` has exactly the file's bytes, so that a part of it can be replaced.
+    is_utf8: bool,
     findings: &'a mut Vec<Finding>,
+    corrections: &'a mut Vec<Correction>,
+    fix_command: &'a str,
 }
 
-impl Linter<'_> {
+impl<'a> Linter<'a> {
+    fn new(workspace: &'a Workspace, fix_command: &'a str) -> Self {
+        Linter { workspace, findings: Vec::new(), corrections: Vec::new(), repaired: Vec::new(), fix_command }
+    }
+
     /// Opens a file for checking. `name` is relative to the workspace root.
     fn file(&mut self, name: impl Into<String>) -> Checked<'_> {
         let name = name.into();
-        let text =
-            String::from_utf8_lossy(&fs::read(self.workspace.root.join(&name)).unwrap_or_default()).into();
-        Checked { name, text, findings: &mut self.findings }
+        let bytes = fs::read(self.workspace.root.join(&name)).unwrap_or_default();
+        Checked {
+            name,
+            text: String::from_utf8_lossy(&bytes).into(),
+            is_utf8: str::from_utf8(&bytes).is_ok(),
+            findings: &mut self.findings,
+            corrections: &mut self.corrections,
+            fix_command: self.fix_command,
+        }
     }
 }
 
@@ -79,6 +107,21 @@ impl Checked<'_> {
     /// Reports a problem at a 1-based line: what was found, what was expected, and what to do next.
     fn at_line(&mut self, line: usize, found: &str, expected: &str, next: &str) {
         self.findings.push(Finding::new(&self.name, line, found, expected, next));
+    }
+
+    /// Reports a problem that `--fix` solves by replacing the bytes in `range` with `text`.
+    fn correct(&mut self, range: Range<usize>, text: &str, found: &str, expected: &str) {
+        let line = self.text[..range.start].matches('\n').count() + 1;
+        if !self.is_utf8 {
+            let next = format!("save the file as UTF-8; then: {}", self.fix_command);
+            return self.at_line(line, found, expected, &next);
+        }
+
+        self.at_line(line, found, expected, self.fix_command);
+        // A page keeps its line endings.
+        let is_windows_page = self.name.ends_with(".md") && self.text.contains("\r\n");
+        let text = if is_windows_page { text.replace('\n', "\r\n") } else { text.to_owned() };
+        self.corrections.push(Correction { file: self.name.clone(), range, text });
     }
 
     /// Reports a problem at the line that sets or quotes `key`.
@@ -107,7 +150,17 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         Some(lab) => vec![lab::find_folder(workspace, lab)?],
         None => lab::folders(workspace)?,
     };
-    let mut linter = Linter { workspace, findings: Vec::new() };
+    let fix_command = match &folders[..] {
+        [folder] if args.lab.is_some() => format!("cargo course check {:02} --fix", folder.number),
+        _ => "cargo course check --fix".to_owned(),
+    };
+    let after_repairs = if args.fix {
+        fix::run(workspace, &folders, args.lab.is_none(), &fix_command)?
+    } else {
+        String::new()
+    };
+
+    let mut linter = Linter::new(workspace, &fix_command);
     let mut labs = Vec::new();
     let mut questions = 0;
 
@@ -176,6 +229,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             n => show::count(n, "problem"),
         }
     ));
+    output.push_str(&after_repairs);
     show::out(&output);
     Ok(u8::from(!findings.is_empty()))
 }
@@ -188,6 +242,7 @@ fn check_course(linter: &mut Linter, folders: &[Folder], labs: &[Lab]) -> Result
         sources::check(linter, folder)?;
     }
     let primer = primer::check(linter, labs)?;
+    bugs::check_other_patches(linter)?;
 
     // An invalid `lab.toml` has been reported, and would cause further findings in every path that has its lab.
     if labs.len() == folders.len() {

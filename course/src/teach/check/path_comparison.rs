@@ -3,15 +3,15 @@
 //! A page without such a table passes.
 
 use super::Linter;
+use super::fix::range_of;
 use super::lab_table::format_hours;
-use crate::teach::starter::regions::{self, Region};
-use crate::teach::starter::whole_file;
+use super::sizes::lines_of_part;
 use crate::workspace::paths::{CoursePath, FILE, Paths};
 use crate::workspace::route::Route;
 use crate::workspace::selection::Selection;
 use crate::workspace::solved::Solved;
 use anyhow::Result;
-use course_run::lab::{Lab, Part};
+use course_run::lab::Lab;
 use course_run::workspace::Workspace;
 
 /// The pages that may compare paths.
@@ -29,11 +29,15 @@ pub fn check(linter: &mut Linter, paths: &Paths, labs: &[Lab]) -> Result<()> {
     for page in PAGES {
         let mut page = linter.file(page);
         let text = page.text.clone();
+        // The number of cells in a row whose last ones are known to be the figures.
+        let mut columns = None;
         for row in rows(&text) {
             if row.text.starts_with(HEADER_START) {
+                columns = Some(row.cells().len());
                 if !row.text.ends_with(HEADER_END) {
                     let expected = format!("a header that ends with `{HEADER_END}`");
                     page.at_line(row.line, &format!("`{}`", row.text), &expected, "correct the table");
+                    columns = None;
                 }
                 continue;
             }
@@ -48,7 +52,11 @@ pub fn check(linter: &mut Linter, paths: &Paths, labs: &[Lab]) -> Result<()> {
             if row.text != correct {
                 let found = format!("outdated figures for the path `{name}`");
                 let expected = format!("this row, from {FILE} and the labs:\n{correct}");
-                page.at_line(row.line, &found, &expected, "copy it into the page");
+                if columns == Some(row.cells().len()) {
+                    page.correct(range_of(&text, row.text), &correct, &found, &expected);
+                } else {
+                    page.at_line(row.line, &found, &expected, "give the row a cell for each column");
+                }
             }
         }
     }
@@ -156,41 +164,6 @@ fn lines_solved(workspace: &Workspace, path: &CoursePath, labs: &[Lab]) -> Resul
     Ok(lines)
 }
 
-/// Counts the reference solution's lines of code in the tasks of `part`.
-fn lines_of_part(lab: &Lab, part: &Part) -> usize {
-    let whole_files = whole_file::files(lab);
-    let mut lines = 0;
-    for file in whole_file::solution_files(lab) {
-        // Other checks report a missing file.
-        let text = lab.read(&file).unwrap_or_default();
-        lines += lines_in_file(&text, whole_files.get(&file), &part.id);
-    }
-    lines
-}
-
-/// Counts the lines of `text` that belong to a task of the part `part_id`, without comments and blank lines.
-///
-/// `whole_file` is the whole-file task that the file belongs to, if any. It has every line that is outside a subtask.
-fn lines_in_file(text: &str, whole_file: Option<&Region>, part_id: &str) -> usize {
-    // Other checks report malformed markers.
-    let regions = regions::read(text).unwrap_or_default();
-    let mut lines = 0;
-    for (number, line) in (1_usize..).zip(text.lines()) {
-        let code = line.trim();
-        if code.is_empty() || code.starts_with("//") {
-            continue;
-        }
-
-        let innermost = regions.iter().rfind(|region| (region.begin..region.end).contains(&number));
-        if let Some(task) = innermost.or(whole_file)
-            && task.part == part_id
-        {
-            lines += 1;
-        }
-    }
-    lines
-}
-
 /// Formats a number of lines, as in `1,600`. It is rounded to hundreds, so that few edits of a solution change it.
 fn format_lines(lines: usize) -> String {
     let rounded = (lines + 50) / 100 * 100;
@@ -200,37 +173,6 @@ fn format_lines(lines: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// A file with a task of Part B. It has two lines of code in the task, and three outside it.
-    const SOURCE: &str = "\
-fn answer() -> u32 {
-    let provided = 1;
-    // solution: begin — Part B: add one
-    // A comment.
-    let sum = provided + 1;
-
-    sum
-    // solution: end
-}
-";
-
-    #[test]
-    fn only_code_in_tasks_counts() {
-        assert_eq!(lines_in_file(SOURCE, None, "b"), 2);
-        assert_eq!(lines_in_file(SOURCE, None, "a"), 0);
-    }
-
-    #[test]
-    fn whole_file_task_includes_its_modules() {
-        let root = format!("// solution: file — Part A: design it\n{SOURCE}");
-        let module = "// solution: omit\nstruct Leader;\nstruct Follower;\n";
-        let task = regions::read(&root).unwrap().remove(0);
-
-        assert_eq!(lines_in_file(&root, Some(&task), "a"), 3);
-        assert_eq!(lines_in_file(&root, Some(&task), "b"), 2);
-        assert_eq!(lines_in_file(module, Some(&task), "a"), 2);
-        assert_eq!(lines_in_file(module, Some(&task), "b"), 0);
-    }
 
     #[test]
     fn other_tables_are_ignored() {

@@ -3,6 +3,7 @@
 //!
 //! A course without the file passes, and so does a page without a map or tables.
 
+use super::fix::range_of;
 use super::{Linter, path_comparison};
 use crate::teach::starter::prerequisites::{Edge, Graph, Relation};
 use crate::workspace::paths::{CoursePath, FILE, Paths};
@@ -13,9 +14,13 @@ use anyhow::Result;
 use course_run::lab::Lab;
 use course_run::workspace::Workspace;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// The start of the header row of a path's table. The path's name follows.
 const TABLE_START: &str = "| Step of `";
+
+/// The start of the last row of a path's table.
+const TOTAL_START: &str = "| **Total** |";
 
 /// The end of the header row of a table that also gives the arguments with which each step is graded.
 const GRADING_COLUMN: &str = " Grade with `--lab` |";
@@ -90,7 +95,7 @@ fn check_tables_on(linter: &mut Linter, page: &str, paths: &Paths) -> Result<()>
     let workspace = linter.workspace;
     let root = "../".repeat(page.matches('/').count());
     let mut page = linter.file(page);
-    let text = page.text.replace("\r\n", "\n");
+    let text = page.text.clone();
     for (number, line) in (1..).zip(text.lines()) {
         let Some(name) = table_name(line) else { continue };
 
@@ -107,17 +112,33 @@ fn check_tables_on(linter: &mut Linter, page: &str, paths: &Paths) -> Result<()>
             let route = Route::new(workspace, path, path.stages.len())?;
             table = with_column(&table, GRADING_COLUMN, &grading_arguments(&route));
         }
-        if !text.contains(&table) {
-            let found = format!("an outdated table for the path `{name}`");
-            page.at_line(
-                number,
-                &found,
-                &format!("this table, from {FILE}:\n{table}"),
-                "copy it into the page",
-            );
+
+        let range = table_range(&text, line);
+        if text[range.clone()].lines().eq(table.lines()) {
+            continue;
+        }
+        let found = format!("an outdated table for the path `{name}`");
+        let expected = format!("this table, from {FILE}:\n{table}");
+        // A table with other columns has text that would be lost.
+        if table.lines().next() == Some(line) {
+            page.correct(range, table.trim_end(), &found, &expected);
+        } else {
+            page.at_line(number, &found, &expected, "copy it into the page");
         }
     }
     Ok(())
+}
+
+/// Returns the position in `text` of the table that starts with its line `header`, up to the end of the row of the total.
+fn table_range(text: &str, header: &str) -> Range<usize> {
+    let mut range = range_of(text, header);
+    for row in text[range.start..].lines().take_while(|line| line.starts_with('|')) {
+        range.end = range_of(text, row).end;
+        if row.starts_with(TOTAL_START) {
+            break;
+        }
+    }
+    range
 }
 
 /// Returns the name of the path whose table starts with `line`, if there is one.
@@ -159,7 +180,7 @@ fn table(workspace: &Workspace, path: &CoursePath) -> Result<String> {
         }
     }
     let hours: f64 = route.assignments.iter().map(|assignment| assignment.lab().hours()).sum();
-    table.push_str(&format!("| **Total** | | | **{}** |\n", super::lab_table::format_hours(hours)));
+    table.push_str(&format!("{TOTAL_START} | | **{}** |\n", super::lab_table::format_hours(hours)));
     Ok(table)
 }
 
@@ -220,12 +241,20 @@ fn check_map(linter: &mut Linter, graph: &Graph, labs: &[Lab]) {
     }
 
     let mut page = linter.file(MAP_PAGE);
-    let text = page.text.replace("\r\n", "\n");
-    let expected = format!("{MAP_HEADER}\n{}\n", map.lines.join("\n"));
-    if text.contains(MAP_HEADER) && !text.contains(&format!("{expected}```")) {
-        let line = page.line(|line| line == MAP_HEADER);
-        let expected = format!("this map, from {FILE}:\n{expected}");
-        page.at_line(line, "an outdated map of the labs", &expected, "copy it into the page");
+    let Some(start) = page.text.find(MAP_HEADER) else { return };
+    let drawing = format!("{MAP_HEADER}\n{}\n", map.lines.join("\n"));
+    let found = "an outdated map of the labs";
+    let expected = format!("this map, from {FILE}:\n{drawing}");
+    match page.text[start..].split_once("```") {
+        Some((stated, _)) if stated.lines().eq(drawing.lines()) => {}
+        Some((stated, _)) if page.text[..start].matches("```").count() % 2 == 1 => {
+            let range = start..start + stated.len();
+            page.correct(range, &drawing, found, &expected);
+        }
+        _ => {
+            let line = page.line(|line| line == MAP_HEADER);
+            page.at_line(line, found, &expected, "copy it into a code block");
+        }
     }
 }
 

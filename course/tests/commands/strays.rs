@@ -99,6 +99,18 @@ fn untracked_source_of_a_generated_file_is_refused() {
 }
 
 #[test]
+fn untracked_file_in_a_submodule_is_refused() {
+    let course = Fixture::new();
+    course.write("01-counter/extra/data.txt", "");
+    fixture::commit_all(&course.path("01-counter/extra"));
+    course.commit();
+
+    course.write("01-counter/extra/exam.txt", "");
+
+    expect_refusals(&course, &["starter"], ":\n  01-counter/extra/exam.txt\nnext");
+}
+
+#[test]
 fn nothing_is_published_if_git_fails() {
     let course = Fixture::new();
     course.commit();

@@ -4,7 +4,7 @@ use super::download::upload::Upload;
 use super::gradebook::Gradebook;
 use super::results::upload_history::UploadHistory;
 use super::scores::origin::Origin;
-use super::submission::doubts::EQUALS_SUPERSEDED;
+use super::submission::doubts::{EQUALS_SUPERSEDED, UNKNOWN_ORDER};
 use super::submission::submissions::{self, Submission};
 use crate::tree::Tree;
 use crate::workspace::selection::Selection;
@@ -16,8 +16,10 @@ pub struct Arrival {
     pub upload: Upload,
     /// What identifies the upload's latest attempt.
     pub origin: Origin,
-    /// The student's history, with this upload unless it equals a superseded one.
+    /// The student's history, with this upload unless there is a `doubt`.
     pub history: UploadHistory,
+    /// Why this may not be the student's latest upload.
+    doubt: Option<&'static str>,
 }
 
 impl Arrival {
@@ -31,10 +33,15 @@ impl Arrival {
         let origin = attempts.pop().expect("an upload has a file");
 
         let mut history = book.upload_history(&upload.key());
-        if !history.has_superseded(&origin) {
+        let mut doubt = None;
+        if history.has_superseded(&origin) {
+            doubt = Some(EQUALS_SUPERSEDED);
+        } else if history.is_unordered(&origin, &attempts) {
+            doubt = Some(UNKNOWN_ORDER);
+        } else {
             history.record(&origin, &attempts);
         }
-        Arrival { upload: upload.clone(), origin, history }
+        Arrival { upload: upload.clone(), origin, history, doubt }
     }
 
     /// Returns the submission with all remarks and doubts, and the text of its design document. Fails if the machine
@@ -42,8 +49,8 @@ impl Arrival {
     pub fn read(&self, selection: &Selection, given: &Tree) -> Result<(Submission, Option<String>)> {
         let (mut submission, design) = submissions::read_for_grading(&self.upload, selection, given)?;
         submission.note_missing_files(selection);
-        if self.history.has_superseded(&self.origin) {
-            submission.doubts.reasons.push(EQUALS_SUPERSEDED.to_owned());
+        if let Some(doubt) = self.doubt {
+            submission.doubts.reasons.push(doubt.to_owned());
             submission.doubts.are_only_strays = false;
         }
         Ok((submission, design))

@@ -179,6 +179,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let given = starters.given.clone();
     let batch = Batch {
         arrivals: &arrivals,
+        has_platform_uploads: book.has_platform_uploads(),
         selection: &selection,
         given: &given,
         first_seed,

@@ -14,6 +14,9 @@ use std::process::Command;
 /// What to do about a [`Marker`].
 pub const REMEDY: &str = "delete the file, or move it out of the lab";
 
+/// The mode with which git's index lists a submodule.
+const SUBMODULE_MODE: &str = "160000";
+
 /// The most files that an error lists.
 const MAX_LISTED: usize = 20;
 
@@ -28,11 +31,31 @@ impl Untracked {
     }
 
     fn list(workspace: &Workspace, flags: &[&str]) -> Result<Self> {
-        if !is_in_repository(workspace)? {
-            return Ok(Untracked::default());
+        let mut untracked = BTreeSet::new();
+        let mut repositories = Vec::new();
+        if is_in_repository(workspace)? {
+            repositories.push(PathBuf::new());
         }
-        let listing = ls_files(workspace, &[&["--others", "--exclude-standard"], flags].concat())?;
-        Ok(Untracked(listing.split_terminator('\0').map(PathBuf::from).collect()))
+        while let Some(repository) = repositories.pop() {
+            let dir = workspace.root.join(&repository);
+            let listing = ls_files(&dir, &[&["--others", "--exclude-standard"], flags].concat())?;
+            untracked.extend(listing.split_terminator('\0').map(|path| repository.join(path)));
+
+            // That listing omits the files in submodules.
+            for entry in ls_files(&dir, &["--stage"])?.split_terminator('\0') {
+                let Some((_, path)) =
+                    entry.strip_prefix(SUBMODULE_MODE).and_then(|rest| rest.split_once('\t'))
+                else {
+                    continue;
+                };
+                if dir.join(path).join(".git").exists() {
+                    repositories.push(repository.join(path));
+                } else {
+                    untracked.insert(repository.join(path));
+                }
+            }
+        }
+        Ok(Untracked(untracked))
     }
 
     /// Whether `path`, relative to the course's root, is one of the files, or is in one of the directories.
@@ -46,13 +69,13 @@ fn is_in_repository(workspace: &Workspace) -> Result<bool> {
     match workspace.root.ancestors().position(|dir| dir.join(".git").exists()) {
         None => Ok(false),
         Some(0) => Ok(true),
-        Some(_) => Ok(!ls_files(workspace, &[manifest::ROOT])?.is_empty()),
+        Some(_) => Ok(!ls_files(&workspace.root, &[manifest::ROOT])?.is_empty()),
     }
 }
 
-fn ls_files(workspace: &Workspace, arguments: &[&str]) -> Result<String> {
+fn ls_files(dir: &Path, arguments: &[&str]) -> Result<String> {
     let mut git = Command::new("git");
-    git.current_dir(&workspace.root).args(["ls-files", "-z"]).args(arguments);
+    git.current_dir(dir).args(["ls-files", "-z"]).args(arguments);
     let output = git.output().context("cannot run `git`")?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())

@@ -102,6 +102,71 @@ fn emailed_file_joins_the_row_and_outlasts_the_download() {
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn known_email_does_not_hide_a_new_upload() {
+    let class = graded_class();
+    class.save(&format!("download/ben2/{FILE}"), &class.solution_with_body("7"));
+    class.regrade("download").expect(0, &[]);
+
+    class.save_right("download/ben_1002_59_counter.rs");
+    class.regrade("download").expect(3, &["held back"]);
+
+    class.regrade("download/ben_1002_59_counter.rs").expect(0, &[]);
+    class.expect_export("Ben,1002,,60\n");
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn first_download_after_an_email_is_held_back() {
+    require_sandbox();
+    let class = Class::new();
+    class.save_right(&format!("download/ben2/{FILE}"));
+    class.grade_download(GRADES);
+    class.save_wrong("canvas/ben_1002_52_counter.rs");
+
+    class.regrade("canvas").expect(3, &["held back"]);
+
+    class.regrade("download").expect(0, &[]);
+    class.expect_export("Ben,1002,,60\n");
+    assert_eq!(class.canvas_reports(), ["ben_1002_52_report.html"]);
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn newer_result_of_a_group_does_not_hide_a_members_email() {
+    require_sandbox();
+    let class = Class::new();
+    class.save_wrong("download/team_101_1001_5001_counter.rs");
+    class.grade_download(GROUPS);
+    class.save_right(&format!("email/Ben/{FILE}"));
+    class.regrade("email").expect(0, &[]);
+    // As after a regrade or a merge, the group's result is now the newer one.
+    let marks = class.result("students/Ben/marks.json").replace("\"datetime\": \"20", "\"datetime\": \"19");
+    class.save("results/students/Ben/marks.json", &marks);
+
+    class.regrade("download").expect(3, &["not graded"]);
+
+    class.regrade("email").expect(0, &[]);
+    class.expect_export("Ada,1001,,1\nBen,1002,,6\n");
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn later_roster_returns_the_report_on_an_email() {
+    require_sandbox();
+    let class = Class::new();
+    class.save_wrong("download/ben_1002_52_counter.rs");
+    class.save_right(&format!("email/ben2/{FILE}"));
+    class.regrade("download").expect(0, &[]);
+    class.regrade("email").expect(0, &[]);
+
+    class.grade_download(GRADES);
+
+    class.expect_export("Ben,1002,,60\n");
+    assert_eq!(class.canvas_reports(), ["Ben_1002_52_report.html"]);
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn later_upload_by_another_member_counts_for_the_group() {
     require_sandbox();
     let class = Class::new();

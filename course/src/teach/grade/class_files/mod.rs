@@ -79,7 +79,7 @@ fn not_graded_row(row: &SubmissionScore) -> Value {
 /// A member of a group and a student who submitted nothing have no upload of their own. They get a report only if the
 /// instructor has entered something for them.
 pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {
-    for student in book.superseded_uploads() {
+    for student in book.outdated_uploads() {
         remove_reports(&student_dir(out, student))?;
     }
 

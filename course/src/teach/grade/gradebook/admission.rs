@@ -110,7 +110,7 @@ impl Gradebook<'_> {
         own.attachment.is_some()
             && own.attachment == upload.attachment()
             && self.results_of_same_owners(upload, keys_by_owners).iter().any(|(_, other)| {
-                other.account.is_none() && other.datetime > own.datetime && other.not_graded.is_none()
+                other.account.is_none() && other.datetime >= own.datetime && other.not_graded.is_none()
             })
     }
 
@@ -127,9 +127,7 @@ impl Gradebook<'_> {
             );
         }
 
-        let mut keys = self.scores.keys().cloned().chain(self.uploads.iter().map(Upload::key));
-        let has_download =
-            keys.any(|(platform, _)| matches!(platform, Some(Platform::Canvas | Platform::Moodle)));
+        let has_download = self.has_platform_uploads();
         for upload in unmatched {
             match &upload.account {
                 None if (has_download || are_all_unmatched) && !self.scores.contains_key(&upload.key()) => {
@@ -141,7 +139,7 @@ impl Gradebook<'_> {
                 Some(account) if account.platform == Platform::Moodle && !roster.has_groups() => {
                     if let Some(member) = roster.member(account) {
                         bail!(
-                            "the upload {} has the ID of {}, but another name; next: pass this assignment's current grading worksheet to --roster, with its column of groups if it has one",
+                            "the upload {} has the ID of {}, but another name; next: pass this assignment's current grading worksheet to --roster, with its column of groups if it has one; if the student's name has changed, download the submissions again",
                             upload.student,
                             member.account.name
                         );

@@ -4,7 +4,7 @@
 //! has only what is the same for all members.
 
 use super::{GROUP_HINT, Gradebook};
-use crate::teach::grade::platform::account::{Account, Platform, StudentKey};
+use crate::teach::grade::platform::account::{Account, Attachment, Platform, StudentKey};
 use crate::teach::grade::results::reports_archive::Report;
 use crate::teach::grade::scores::score::{FIRST_FORMAT_WITH_ATTACHMENT, SubmissionScore};
 use course_run::show;
@@ -98,12 +98,21 @@ impl Gradebook<'_> {
             _ => platform_account(row).ok_or(Problem::NotInDownload)?,
         };
 
-        let attachment = score.attachment.clone();
+        let attachment = score.attachment.clone().or_else(|| self.attachment_of_own_upload(row));
         if account.platform == Platform::Canvas && attachment.is_none() {
             let is_old = score.format < FIRST_FORMAT_WITH_ATTACHMENT && platform_account(score).is_some();
             return Err(if is_upload && is_old { Problem::EarlierRelease } else { Problem::NotInDownload });
         }
         Ok(Report { account: account.clone(), attachment, score: score.clone() })
+    }
+
+    /// Returns the attachment of the upload that the student in `row` has submitted to Canvas, unless it is a group's.
+    fn attachment_of_own_upload(&self, row: &SubmissionScore) -> Option<Attachment> {
+        let upload = self.scores.get(&row.key())?;
+        let [owner] = self.roster.as_ref()?.owners(&upload.student, upload.account.as_ref())[..] else {
+            return None;
+        };
+        if owner.may_be_called(&upload.account.as_ref()?.name) { upload.attachment.clone() } else { None }
     }
 
     /// Whether `members` are all who will see the report on `score`, and have the same manual points and comment.

@@ -4,7 +4,7 @@ use super::super::results::{self, upload_history::UploadHistory};
 use super::Gradebook;
 use crate::teach::grade::platform::account::{StudentKey, normalized};
 use crate::teach::grade::scores::score::SubmissionScore;
-use crate::teach::grade::submission::doubts::EQUALS_SUPERSEDED;
+use crate::teach::grade::submission::doubts::{EQUALS_SUPERSEDED, UNKNOWN_ORDER};
 use anyhow::{Result, bail};
 use simnet::text::{quoted, warn};
 
@@ -58,7 +58,7 @@ impl Gradebook<'_> {
 
             let dir = results::student_dir(self.out, &score.student);
             if let Some(origin) = &score.origin
-                && doubt.reasons.iter().any(|reason| reason == EQUALS_SUPERSEDED)
+                && doubt.reasons.iter().any(|reason| is_about_order(reason))
             {
                 let mut history = UploadHistory::read(&dir);
                 history.record(origin, &[]);
@@ -73,8 +73,8 @@ impl Gradebook<'_> {
 /// Returns the error about a `row` that is held back for this `reason`.
 pub fn error(row: &SubmissionScore, reason: &str) -> String {
     let lab = row.submit_argument();
-    let better_upload = if reason.contains(EQUALS_SUPERSEDED) {
-        "the student's later upload again".to_owned()
+    let better_upload = if is_about_order(reason) {
+        "the student's latest upload alone".to_owned()
     } else {
         format!("the archive that `cargo course submit {lab}` writes for the student")
     };
@@ -87,4 +87,9 @@ pub fn error(row: &SubmissionScore, reason: &str) -> String {
     );
     // The reason quotes the names of the student's files.
     error.replace(char::is_control, " ")
+}
+
+/// Whether the `reasons` of a doubt say that the upload may not be the student's latest.
+fn is_about_order(reasons: &str) -> bool {
+    reasons.contains(EQUALS_SUPERSEDED) || reasons.contains(UNKNOWN_ORDER)
 }

@@ -262,6 +262,12 @@ impl<'a> Gradebook<'a> {
         self.scores.insert(score.key(), score);
     }
 
+    /// Whether any upload of the class has come from Canvas or Moodle.
+    pub fn has_platform_uploads(&self) -> bool {
+        self.scores.keys().any(is_from_platform)
+            || self.uploads.iter().any(|upload| is_from_platform(&upload.key()))
+    }
+
     /// Returns the number of this run's uploads that have a score.
     pub fn graded_uploads(&self) -> usize {
         let scores = self.uploads.iter().filter_map(|upload| self.scores.get(&upload.key()));
@@ -295,7 +301,7 @@ impl<'a> Gradebook<'a> {
     }
 
     /// Returns the names of the uploads whose stored results are outdated, unless all results are.
-    pub fn superseded_uploads(&self) -> Vec<&str> {
+    pub fn outdated_uploads(&self) -> Vec<&str> {
         if self.current_scores().next().is_none() {
             return Vec::new();
         }
@@ -392,6 +398,7 @@ impl<'a> Gradebook<'a> {
                 (
                     is_held_back != has_full_points,
                     score.datetime.clone(),
+                    !score.upload.as_ref().is_some_and(is_from_platform),
                     score.not_graded.is_some(),
                     score.points,
                 )
@@ -400,6 +407,13 @@ impl<'a> Gradebook<'a> {
                 rows.push(self.absent_row(member));
                 continue;
             };
+
+            if let Some(other) = scores.iter().find(|other| may_be_later(other, &row)) {
+                row.not_graded = Some(format!(
+                    "{0} did not come from the platform, and may be the later upload; grade it again if it is, and otherwise delete students/{0}/",
+                    other.student
+                ));
+            }
 
             let mut notes = Vec::new();
             for other in scores {
@@ -445,6 +459,26 @@ impl<'a> Gradebook<'a> {
         }
         Some(account)
     }
+}
+
+/// Whether `other` came by email and may be later than the upload of `row`, which came from a platform and was graded
+/// after it. The time of grading shows nothing after a regrade or a merge.
+fn may_be_later(other: &SubmissionScore, row: &SubmissionScore) -> bool {
+    let is_same_code = match (&other.origin, &row.origin) {
+        (Some(one), Some(another)) => one.has_same_contents(another),
+        _ => false,
+    };
+    matches!(other.upload, Some((None, _)))
+        && row.upload.as_ref().is_some_and(is_from_platform)
+        && row.not_graded.is_none()
+        && row.open_doubts().is_none()
+        && other.open_doubts().is_none()
+        && !is_same_code
+}
+
+/// Whether `key` is that of an upload from Canvas or Moodle.
+fn is_from_platform(key: &StudentKey) -> bool {
+    matches!(key.0, Some(Platform::Canvas | Platform::Moodle))
 }
 
 /// Returns the remark about a submission that a later one of the same student has replaced.

@@ -90,6 +90,23 @@ impl UploadHistory {
         }
     }
 
+    /// Whether nothing shows if `upload`, which came with these `earlier` ones, is later than the latest known upload.
+    pub fn is_unordered(&self, upload: &Origin, earlier: &[Origin]) -> bool {
+        let known_id =
+            self.latest.iter().chain(&self.superseded).filter_map(|origin| origin.attachment_id).max();
+        match (upload.attachment_id, known_id) {
+            // This is the first download, and a file that came by email was graded before it.
+            (Some(_), None) => !self.latest.is_empty() && !self.is_latest_code(upload),
+            // A known file that came by email lies beside a new upload from Canvas.
+            (None, Some(_)) => {
+                let is_new =
+                    |origin: &Origin| origin.attachment_id > known_id && !origin.has_same_contents(upload);
+                self.is_latest_code(upload) && earlier.iter().any(is_new)
+            }
+            _ => false,
+        }
+    }
+
     /// Makes `upload` the latest one, which supersedes all others, including the `earlier` ones that came with it.
     pub fn record(&mut self, upload: &Origin, earlier: &[Origin]) {
         // Without an ID, only new code shows that an upload is a later one.

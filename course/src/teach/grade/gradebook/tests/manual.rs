@@ -142,12 +142,13 @@ fn comment_with_another_row_is_refused() {
         "id;comment\r\n1001;\"Good\r\nboben;Copied\"\r\n",
         "id,comment\n1001,\"Good\n\"\"Bo, Ben\"\",Copied\"\n",
         "comment,id\n\"Copied,1003\nGood\",1001\n",
-        "id,design/4,comment\n1001,2,\"Good\nmisspelled,1,Copied\"\n",
+        "id,design/4,comment\n1001,2,\"Good\n1001,1,Copied\"\n",
     ] {
         let error = format!("{:#}", results.run(&[], with_manual(manual)).unwrap_err());
         assert!(error.contains("is a part of the comment"), "{manual}: {error}");
     }
     results.run(&[], with_manual("id,comment\n1001,\"Good\nleeanna, see me\nbut, not today\"\n")).unwrap();
+    results.run(&[], with_manual("id,design/4,comment\n1001,2,\"Rubric:\nSafety, 2, clear\"\n")).unwrap();
 }
 
 #[test]

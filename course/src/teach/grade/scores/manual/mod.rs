@@ -269,11 +269,8 @@ fn find_item<'a>(items: &'a [Item], name: &str) -> Option<&'a Item> {
     items.iter().find(|item| item.name.eq_ignore_ascii_case(name))
 }
 
-/// Returns the name in a line of a comment, if the line is a row: it has points, or it names another student.
+/// Returns the name in a line of a comment, if the line is a row: it names another student, or its own with points.
 fn swallowed_student<'a>(quoted: &'a QuotedRow, class: &Class<'_>) -> Option<&'a String> {
-    if quoted.has_points {
-        return quoted.names.first();
-    }
-    let own = class.all_named(&quoted.own_names);
-    quoted.names.iter().find(|name| !class.all_named(std::slice::from_ref(name)).is_subset(&own))
+    let allowed = if quoted.has_points { BTreeSet::new() } else { class.all_named(&quoted.own_names) };
+    quoted.names.iter().find(|name| !class.all_named(std::slice::from_ref(name)).is_subset(&allowed))
 }

@@ -33,7 +33,7 @@ BUILDS = ROOT / "target" / "starter-practicals"
 FIRST_CANVAS_ID = 1001
 # The flags that `grade` needs for a practical.
 GRADE_FLAGS = {"07": ["--no-sandbox"]}
-# The directory of the flatc with which `grade` runs, because it refuses Debian's. `.ci/third-party` installs it.
+# Where `.ci/third-party` installs the flatc with which `grade` runs, because it refuses Debian's.
 GRADERS_FLATC = ROOT / "target" / "flatc-25" / "bin"
 # Edits of lab 04's schema that would read a file or bring in code, each with the reason for its refusal.
 HOSTILE_SCHEMAS = {

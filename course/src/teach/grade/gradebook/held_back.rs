@@ -1,9 +1,10 @@
 //! Keeps the scores of doubtful uploads out of the class's files, until the instructor accepts them.
 
-use super::super::results;
+use super::super::results::{self, upload_history::UploadHistory};
 use super::Gradebook;
 use crate::teach::grade::platform::account::{StudentKey, normalized};
 use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::submission::doubts::{EQUALS_SUPERSEDED, UNKNOWN_ORDER};
 use anyhow::{Result, bail};
 use simnet::text::{quoted, warn};
 
@@ -54,7 +55,16 @@ impl Gradebook<'_> {
                 continue;
             };
             doubt.is_accepted = true;
-            results::student(&results::student_dir(self.out, &score.student), self.selection, score)?;
+
+            let dir = results::student_dir(self.out, &score.student);
+            if let Some(origin) = &score.origin
+                && doubt.reasons.iter().any(|reason| is_about_order(reason))
+            {
+                let mut history = UploadHistory::read(&dir);
+                history.record(origin, &[]);
+                history.write(&dir)?;
+            }
+            results::student(&dir, self.selection, score)?;
         }
         Ok(())
     }
@@ -63,8 +73,13 @@ impl Gradebook<'_> {
 /// Returns the error about a `row` that is held back for this `reason`.
 pub fn error(row: &SubmissionScore, reason: &str) -> String {
     let lab = row.submit_argument();
+    let better_upload = if is_about_order(reason) {
+        "the student's latest upload alone".to_owned()
+    } else {
+        format!("the archive that `cargo course submit {lab}` writes for the student")
+    };
     let error = format!(
-        "{} is {reason}; next: grade the archive that `cargo course submit {lab}` writes for the student, or export the upload's {} of {} points with --accept {}",
+        "{} is {reason}; next: grade {better_upload}, or export the upload's {} of {} points with --accept {}",
         row.student,
         row.points,
         row.possible,
@@ -72,4 +87,9 @@ pub fn error(row: &SubmissionScore, reason: &str) -> String {
     );
     // The reason quotes the names of the student's files.
     error.replace(char::is_control, " ")
+}
+
+/// Whether the `reasons` of a doubt say that the upload may not be the student's latest.
+fn is_about_order(reasons: &str) -> bool {
+    reasons.contains(EQUALS_SUPERSEDED) || reasons.contains(UNKNOWN_ORDER)
 }

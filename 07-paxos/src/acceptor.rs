@@ -1,8 +1,27 @@
 //! The acceptor, which stores the state of Paxos (*Paxos Made Simple* §2.2, phases 1b and 2b).
 //!
-//! Paxos is safe only if every acceptor meets two obligations, even across crashes: it rejects every ballot
-//! below the highest one that it has promised, and it reports its latest accepted proposal in every
-//! `Promise`.
+//! [`Message`] says what each message means. An acceptor **votes** in a ballot by accepting its proposal.
+//!
+//! # Properties for Part A
+//!
+//! 1. **A promise binds.** Once the acceptor has promised a ballot or voted in it, it neither promises nor votes in a
+//!    lower one. A proposer chooses its value from the reports, so they must not go out of date.
+//! 2. **Nothing else is refused.** Messages are lost, duplicated and reordered, and a proposer that gets no reply cannot
+//!    know why. Every request gets a reply, which is a `Nack` only if property 1 demands that.
+//! 3. **Reports are true**, because proposers act on them. A `Promise` reports the acceptor's vote with the highest
+//!    ballot, exactly as it was cast. A `Nack` reports the highest ballot that binds the acceptor.
+//! 4. **Votes are public**, because only a count of them shows that a value is chosen. Whenever a vote is requested and
+//!    granted, the proposer and every learner receive it.
+//!
+//! # Property for Part D
+//!
+//! 5. **A crash takes nothing back.** Other nodes act on a message even if its sender crashes right afterward. Properties
+//!    1 and 3 therefore hold across a crash at any point, including between two writes.
+//!
+//! # Choices that the tests fix
+//!
+//! - The invariants are checked on the fields `promised` and `accepted`, after every event and after a restart.
+//! - Storage holds a `Ballot` under `PROMISED` and a `Proposal` under `ACCEPTED`, not `Option`s.
 
 use crate::ballot::{Ballot, Proposal};
 use crate::message::Message;
@@ -41,13 +60,9 @@ impl Acceptor {
         }
     }
 
-    /// Handles a `Prepare` from the proposer `from` (phase 1b).
+    /// Handles a `Prepare` from the proposer `from` (phase 1b), with properties 1 to 3, and from Part D on 5.
     ///
-    /// A ballot below the promised one is refused, and changes nothing. Any other ballot, including an equal
-    /// one, becomes the promised ballot. The reply is then a `Promise` to `from`, which reports the
-    /// accepted proposal, if any, with the ballot in which it was accepted.
-    ///
-    /// From Part D on, the new promise must be durable before the reply is sent.
+    /// It may use [`is_below_promise`](Self::is_below_promise) and [`refuse`](Self::refuse).
     pub fn prepare(&mut self, from: NodeId, ballot: Ballot, ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: answer a Prepare
         if self.is_below_promise(ballot) {
@@ -62,13 +77,9 @@ impl Acceptor {
         self.assert_invariants();
     }
 
-    /// Handles an `Accept` from the proposer `from` (phase 2b).
+    /// Handles an `Accept` from the proposer `from` (phase 2b), with properties 1 to 4, and from Part D on 5.
     ///
-    /// A proposal whose ballot is below the promised one is refused, and changes nothing. Any other proposal
-    /// is accepted, even if it is a duplicate or its `Prepare` never arrived, and its ballot becomes the
-    /// promised ballot. An `Accepted` is then sent to `from` and to each learner.
-    ///
-    /// From Part D on, both fields must be durable before any of these messages is sent.
+    /// It may use [`is_below_promise`](Self::is_below_promise) and [`refuse`](Self::refuse).
     pub fn accept(&mut self, from: NodeId, proposal: Proposal, ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: answer an Accept
         if self.is_below_promise(proposal.ballot) {
@@ -85,17 +96,14 @@ impl Acceptor {
         self.assert_invariants();
     }
 
-    /// Returns whether this acceptor has promised a ballot strictly higher than `ballot`.
-    ///
-    /// Ballots are compared by round and then by proposer. Before the first promise, the result is `false`.
+    /// Returns whether property 1 forbids this acceptor to take part in `ballot`.
     fn is_below_promise(&self, ballot: Ballot) -> bool {
         // solution: begin — Part A: compare a ballot with the promise
         self.promised.is_some_and(|promised| ballot < promised)
         // solution: end
     }
 
-    /// Sends `from` a `Nack` with the refused `ballot` and the promised ballot, so that the proposer can
-    /// choose a high enough ballot next time. It is called only if `ballot` is below the promise.
+    /// Sends `from` the refusal of `ballot`, which property 1 forbids. The reply must have property 3.
     fn refuse(&self, from: NodeId, ballot: Ballot, ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: refuse a ballot
         if let Some(promised) = self.promised {
@@ -104,12 +112,9 @@ impl Acceptor {
         // solution: end
     }
 
-    /// Writes `promised` and `accepted` to stable storage, and syncs it. Invariant 5 must still hold after a
-    /// crash that keeps the first write and loses the second.
+    /// Makes the acceptor's state durable, for property 5. No provided code calls this.
     ///
-    /// [`start`](Self::start) reads a `Ballot` under the key `PROMISED` and a `Proposal` under `ACCEPTED`,
-    /// not `Option`s, so a field that is `None` is not written. Messages that are sent after this call leave
-    /// the node only once the sync has completed.
+    /// Messages that are sent after a sync leave the node only once the sync has completed.
     fn persist(&self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part D: make the acceptor's memory durable
         let mut storage = ctx.storage();
@@ -123,8 +128,7 @@ impl Acceptor {
         // solution: end
     }
 
-    /// Restores the state that `start` read from storage, so that the acceptor replies exactly as it would
-    /// have without the crash. The promised ballot may be higher than the accepted one.
+    /// Takes over what [`start`](Self::start) has read from storage, so that property 5 holds.
     fn recover(&mut self, promised: Option<Ballot>, accepted: Option<Proposal>) {
         // solution: begin — Part D: recover the acceptor's state
         self.promised = promised;

@@ -1,4 +1,24 @@
 //! The learner, which finds out which value was chosen (*Paxos Made Simple* §2.3).
+//!
+//! # Properties for Part C
+//!
+//! 1. **Only a chosen value is learned**, however the network duplicates, delays and reorders the acceptors' votes.
+//! 2. **It is learned as soon as the messages so far prove it.** A vote may never be sent again, so none may be wasted.
+//!    A proposer's `Chosen` is also proof.
+//! 3. **It is reported once**, as [`Output::Learned`], because the application acts on each output.
+//! 4. **A contradiction is not hidden.** The learner panics at proof of a second value, which means that another node is
+//!    wrong.
+//!
+//! # Properties for Part E
+//!
+//! 5. **A learner that has missed everything catches up**, even after a restart, as long as any one proposer is running.
+//! 6. **Asking ends** once the value is learned, so that a cluster that has decided becomes silent.
+//!
+//! # Choices that the tests fix
+//!
+//! - The field `learned` holds the learned value.
+//! - A learner sends one `Ask` every `timeouts.ask`, on [`Timer::Ask`]. Among n proposers, each is asked within any n such
+//!   intervals. There may be no proposer at all.
 
 use crate::ballot::{Ballot, Proposal, Value};
 use crate::message::{Message, Output, Timeouts, Timer};
@@ -33,11 +53,9 @@ impl Learner {
         ctx.set_timer(Timer::Ask, self.timeouts.ask);
     }
 
-    /// Handles an `Accepted` from the acceptor `from`.
+    /// Handles an `Accepted` from the acceptor `from`, with properties 1 and 2.
     ///
-    /// The value is learned as soon as a majority of distinct acceptors has accepted the same ballot.
-    /// Duplicate messages count once. Votes in different ballots are never added up, even if they are for the
-    /// same value.
+    /// It may use [`majority`] and [`learn`](Self::learn).
     pub fn accepted(&mut self, from: NodeId, proposal: Proposal, ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: count an acceptance
         let votes = self.votes.entry(proposal.ballot).or_default();
@@ -48,15 +66,11 @@ impl Learner {
         // solution: end
     }
 
-    /// Records that `value` was chosen, according to a majority of acceptors or to a proposer's `Chosen`.
-    ///
-    /// The first call sets `learned`, outputs [`Output::Learned`] and stops the polling. Later calls output
-    /// nothing.
+    /// Handles proof that `value` was chosen, such as a proposer's `Chosen`, with properties 2 to 4.
     ///
     /// # Panics
     ///
-    /// Panics if a different value was learned before, which would violate invariant 2 (at most one value is
-    /// chosen).
+    /// Panics as property 4 demands.
     pub fn learn(&mut self, value: Value, ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: learn the chosen value, once
         if let Some(learned) = &self.learned {
@@ -69,10 +83,7 @@ impl Learner {
         // solution: end
     }
 
-    /// Handles [`Timer::Ask`], which fires if the `Accepted` messages were lost or nothing is chosen yet.
-    ///
-    /// Until it has learned the value, the learner sends one `Ask` every `timeouts.ask`. It must cycle
-    /// through all proposers, because any of them may be down. It does nothing if there are no proposers.
+    /// Handles [`Timer::Ask`], with properties 5 and 6.
     pub fn ask(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: ask what has been chosen
         if self.learned.is_some() || self.proposers.is_empty() {

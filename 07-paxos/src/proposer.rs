@@ -1,7 +1,51 @@
 //! The proposer, which runs ballots (*Paxos Made Simple* §2.2, phases 1a and 2a; §2.4 covers progress).
 //!
-//! Proposers may crash, and several may compete. Paxos stays safe as long as each of them never uses a ballot
-//! twice, and proposes in phase 2 the value that it found in phase 1, if there is one.
+//! [`Message`] says what each message means. The tests of a part need no property of a later part.
+//!
+//! # Properties for Part B
+//!
+//! 1. **A ballot has one owner and one value.** No ballot is used twice or by two proposers, and all of its `Accept`s are
+//!    equal, because acceptors and learners identify a proposal by its ballot alone.
+//! 2. **A proposal is safe.** It never differs from a value that a lower ballot has chosen or may still choose (the
+//!    paper's P2c). If the reports allow any value, it has that of the first client.
+//! 3. **Evidence is sound.** The network duplicates, delays and reorders replies. None of that may make the proposer count
+//!    a majority that does not exist.
+//! 4. **Any majority is enough.** The other acceptors may be down, and the majority may differ between the phases. Every
+//!    acceptor is therefore asked, and the proposer goes on as soon as it safely can.
+//! 5. **Loss only delays.** An acceptor that owes a reply is asked again until the phase is over. No other acceptor is,
+//!    because that would only add load.
+//! 6. **Every client receives the chosen value** as soon as the proposer knows it, and never earlier, whichever value it
+//!    has requested. From then on, the proposer only replies.
+//!
+//! # Properties for Part C
+//!
+//! 7. **A rejected proposer yields.** One refusal ends a ballot. The proposer then sends nothing during a backoff, so that
+//!    its rival can finish.
+//! 8. **It then tries again** without being asked, and so that the same promise cannot refuse it twice. Properties 1 to 6
+//!    still hold. A reply that concerns a ballot that is over does not harm a later one.
+//!
+//! # Property for Part D
+//!
+//! 9. **Ballots rise across crashes**, wherever the proposer crashes, or property 1 would fail. Nothing else has to
+//!    survive, because clients retry.
+//!
+//! # Properties for Part E
+//!
+//! 10. **Duels end**, even if both rivals run this code, and all delays are constant and unknown. A long outage still
+//!     does not delay the recovery without bound.
+//! 11. **A learner that keeps asking finds out**, even if only the acceptors remember the value and no client is left.
+//!     The proposer never invents a value for that.
+//! 12. **Asking does no harm.** Learners ask at any time, so an `Ask` disturbs neither a ballot nor a backoff. If a ballot
+//!     finds nothing to propose, the next `Request` or `Ask` starts another at once.
+//!
+//! # Choices that the tests fix
+//!
+//! - A proposer's rounds start at 1. The tests use ballots of round 0, of any proposer, as old ones.
+//! - The proposer asks again every `timeouts.resend`, on [`Timer::Resend`].
+//! - A backoff ends on [`Timer::BackOff`], and lasts at least `timeouts.back_off`. From Part E on, it is random, and its
+//!   range grows with every rejection, up to about 64 times that minimum.
+//! - A proposer that knows the value replies to an `Ask` with `Chosen`. Otherwise it does not reply.
+//! - Storage holds the round as a `u64` under `ROUND`.
 
 use crate::ballot::{Ballot, Proposal, Value};
 use crate::message::{Message, Timeouts, Timer};
@@ -87,13 +131,7 @@ impl Proposer {
         }
     }
 
-    /// Handles an `Ask` from `learner` (§2.3).
-    ///
-    /// A proposer that knows the decision replies with `Chosen`. An idle proposer runs a ballot to find it
-    /// out, even if it has no value of its own. In all other phases, no reply is needed, because the learner
-    /// will ask again. An `Ask` never interrupts a ballot, and neither ends nor restarts a backoff.
-    ///
-    /// A ballot that an `Ask` starts is persisted, retransmitted, retried and completed like any other.
+    /// Handles an `Ask` from `learner` (§2.3), with properties 11 and 12.
     pub fn ask(&mut self, learner: NodeId, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: answer a learner that asks
         match &self.phase {
@@ -104,11 +142,7 @@ impl Proposer {
         // solution: end
     }
 
-    /// Starts phase 1a with a ballot that has this proposer's ID and a round above `self.round`.
-    ///
-    /// Sends a `Prepare` to every acceptor, and sets [`Timer::Resend`] to `timeouts.resend`. Promises of
-    /// earlier ballots are discarded. From Part D on, the new round must be durable before any `Prepare` is
-    /// sent.
+    /// Starts phase 1a of a new ballot, with properties 1, 4 and 5, and from Part D on 9.
     fn begin_ballot(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: begin a ballot
         self.round += 1;
@@ -120,11 +154,10 @@ impl Proposer {
         // solution: end
     }
 
-    /// Handles a `Promise` from the acceptor `from`, which reports the proposal that it has `accepted`.
+    /// Handles a `Promise` from the acceptor `from`, which reports the proposal that it has `accepted`, with properties 3
+    /// and 4.
     ///
-    /// A promise counts only during phase 1 of the same ballot, and only once per acceptor. Any other promise
-    /// is ignored, even one for a ballot that this proposer never used. Phase 2 starts as soon as a majority
-    /// has promised.
+    /// It may use [`majority`] and [`propose`](Self::propose).
     pub fn promise(&mut self, from: NodeId, ballot: Ballot, accepted: Option<Proposal>, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: count a Promise
         let Phase::Preparing { ballot: current, promises } = &mut self.phase else { return };
@@ -138,17 +171,7 @@ impl Proposer {
         // solution: end
     }
 
-    /// Starts phase 2a, once a majority has promised.
-    ///
-    /// The proposed value is that of the reported proposal with the highest ballot, or `self.value` if none
-    /// was reported (the paper's P2c). Sends an `Accept` to every acceptor, and keeps [`Timer::Resend`]
-    /// running.
-    ///
-    /// Only the order of the reported ballots matters. Every report counts, even if its ballot has this
-    /// proposer's own ID, or a round that no proposer used, such as 0.
-    ///
-    /// From Part E on, a ballot that a learner triggered may have no value to propose. The proposer then
-    /// becomes idle, so that a later `Request` or `Ask` starts a new ballot.
+    /// Starts phase 2a once phase 1 has enough promises, with properties 1, 2, 4 and 5, and from Part E on 11 and 12.
     fn propose(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: choose the value that may be proposed
         let Phase::Preparing { ballot, promises } = &self.phase else { return };
@@ -171,11 +194,9 @@ impl Proposer {
         // solution: end
     }
 
-    /// Handles an `Accepted` from the acceptor `from`.
+    /// Handles an `Accepted` from the acceptor `from`, with properties 3, 4 and 6.
     ///
-    /// A vote counts only during phase 2 of the same ballot, and only once per acceptor. A vote for any other
-    /// ballot is ignored, even one that this proposer never used. The value is chosen as soon as a majority
-    /// has accepted. No `Chosen` is sent before that.
+    /// It may use [`majority`] and [`chosen`](Self::chosen).
     pub fn accepted(&mut self, from: NodeId, proposal: Proposal, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: count an Accepted
         let Phase::Accepting { proposal: current, accepted } = &mut self.phase else { return };
@@ -189,8 +210,7 @@ impl Proposer {
         // solution: end
     }
 
-    /// Records that `value` was chosen by entering `Phase::Done`. Sends a `Chosen` to each waiting client,
-    /// and stops retransmitting.
+    /// Acts on proof that `value` was chosen, with property 6. [`request`](Self::request) answers later clients.
     fn chosen(&mut self, value: Value, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: announce the chosen value
         ctx.cancel_timer(Timer::Resend);
@@ -201,12 +221,10 @@ impl Proposer {
         // solution: end
     }
 
-    /// Handles a `Nack` of `ballot` from an acceptor that has promised the higher ballot `promised`.
+    /// Handles a `Nack` of `ballot` from an acceptor that has promised the higher ballot `promised`, with properties 7
+    /// and 8.
     ///
-    /// The phase changes only if `ballot` is in progress, in phase 1 or 2. In that case the proposer
-    /// abandons the ballot without sending anything, counts the rejection, and backs off: [`Timer::BackOff`]
-    /// is set to the result of `backoff`, and the ballot is no longer retransmitted. The proposer's next
-    /// ballot must be higher than `promised`. It keeps its value and its waiting clients for that ballot.
+    /// It may use [`current_ballot`](Self::current_ballot) and [`backoff`](Self::backoff), which needs `rejections`.
     pub fn nack(&mut self, ballot: Ballot, promised: Ballot, ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: handle a Nack
         if self.current_ballot() != Some(ballot) {
@@ -221,12 +239,9 @@ impl Proposer {
         // solution: end
     }
 
-    /// Returns how long to wait after a rejected ballot, which is at least `timeouts.back_off`.
-    /// Until Part E, return `self.timeouts.back_off`, and expect a warning that `ctx` is unused.
+    /// Returns how long to wait after a rejected ballot, with property 10 (§2.4).
     ///
-    /// With equal delays, two proposers can preempt each other forever (§2.4). The delay must therefore be
-    /// random, and its range must grow with `rejections`, so that one proposer eventually has time to finish.
-    /// The range must stop growing at about 64 times `timeouts.back_off`.
+    /// Until Part E, return `self.timeouts.back_off`, and expect a warning that `ctx` is unused.
     fn backoff(&self, ctx: &mut Ctx<'_>) -> Duration {
         // solution: begin — Part E: compute the backoff
         let max = self.timeouts.back_off * (1 << self.rejections.min(6));
@@ -234,7 +249,7 @@ impl Proposer {
         // solution: end
     }
 
-    /// Handles [`Timer::BackOff`]. If the proposer is still backing off, it starts a new ballot from phase 1.
+    /// Handles [`Timer::BackOff`], with property 8.
     pub fn back_off_is_over(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: retry after the backoff
         if self.phase == Phase::BackingOff {
@@ -243,10 +258,7 @@ impl Proposer {
         // solution: end
     }
 
-    /// Handles [`Timer::Resend`] by retransmitting the current phase's `Prepare` or `Accept`.
-    ///
-    /// The message has the same ballot and value as before. It is sent only to the acceptors that have not
-    /// replied in this phase, and the timer is set again. Outside phases 1 and 2, nothing happens.
+    /// Handles [`Timer::Resend`], with properties 1 and 5.
     pub fn resend(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: retransmit the current phase
         let (message, replied): (_, BTreeSet<NodeId>) = match &self.phase {
@@ -272,8 +284,9 @@ impl Proposer {
         }
     }
 
-    /// Writes `round` as a `u64` under the key `ROUND`, and syncs the storage. Messages that are sent after
-    /// this call leave the node only once the sync has completed.
+    /// Makes durable what property 9 needs. No provided code calls this.
+    ///
+    /// Messages that are sent after a sync leave the node only once the sync has completed.
     fn persist(&self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part D: make the round durable
         let mut storage = ctx.storage();
@@ -282,8 +295,7 @@ impl Proposer {
         // solution: end
     }
 
-    /// Restores the round that `start` read from storage. Every later ballot must be higher than all those
-    /// used before the crash. The value and the clients need not be restored, because clients retry.
+    /// Takes over the round that [`start`](Self::start) has read from storage, so that property 9 holds.
     fn recover(&mut self, round: u64) {
         // solution: begin — Part D: recover the proposer's round
         self.round = round;

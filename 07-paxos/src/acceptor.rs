@@ -7,7 +7,7 @@
 //! 1. **A promise binds.** Once the acceptor has promised a ballot or voted in it, it neither promises nor votes in a
 //!    lower one. A proposer chooses its value from the reports, so they must not go out of date.
 //! 2. **Nothing else is refused.** Messages are lost, duplicated and reordered, and a proposer that gets no reply cannot
-//!    know why. Every request gets a reply, which is a `Nack` only if property 1 demands that.
+//!    know why. Every `Prepare` and `Accept` gets a reply, which is a `Nack` only if property 1 demands that.
 //! 3. **Reports are true**, because proposers act on them. A `Promise` reports the acceptor's vote with the highest
 //!    ballot, exactly as it was cast. A `Nack` reports the highest ballot that binds the acceptor.
 //! 4. **Votes are public**, because only a count of them shows that a value is chosen. Whenever a vote is requested and

@@ -12,10 +12,10 @@
 //!    a majority that does not exist.
 //! 4. **Any majority is enough.** The other acceptors may be down, and the majority may differ between the phases. Every
 //!    acceptor is therefore asked, and the proposer goes on as soon as it safely can.
-//! 5. **Loss only delays.** An acceptor that owes a reply is asked again until the phase is over. No other acceptor is,
-//!    because that would only add load.
-//! 6. **Every client receives the chosen value** as soon as the proposer knows it, and never earlier, whichever value it
-//!    has requested. From then on, the proposer only replies.
+//! 5. **Loss only delays.** An acceptor that owes a reply is asked again until the phase is over. One that has replied
+//!    in this phase is not asked again, because that would only add load.
+//! 6. **Every client receives the chosen value** as soon as the proposer's current ballot has chosen it, and never earlier,
+//!    whichever value it has requested. From then on, the proposer only replies.
 //!
 //! # Properties for Part C
 //!
@@ -31,19 +31,20 @@
 //!
 //! # Properties for Part E
 //!
-//! 10. **Duels end**, even if both rivals run this code, and all delays are constant and unknown. A long outage still
-//!     does not delay the recovery without bound.
+//! 10. **Duels end**, even if both rivals run this code, and all delays are constant and longer than the shortest
+//!     backoff. A long outage still does not delay the recovery without bound.
 //! 11. **A learner that keeps asking finds out**, even if only the acceptors remember the value and no client is left.
 //!     The proposer never invents a value for that.
-//! 12. **Asking does no harm.** Learners ask at any time, so an `Ask` disturbs neither a ballot nor a backoff. If a ballot
-//!     finds nothing to propose, the next `Request` or `Ask` starts another at once.
+//! 12. **Asking does no harm.** Learners ask at any time, so an `Ask` disturbs neither this proposer's ballot nor its
+//!     backoff. If a ballot finds nothing to propose, the next `Request` or `Ask` starts another at once.
 //!
 //! # Choices that the tests fix
 //!
 //! - A proposer's rounds start at 1. The tests use ballots of round 0, of any proposer, as old ones.
 //! - The proposer asks again every `timeouts.resend`, on [`Timer::Resend`].
 //! - A backoff ends on [`Timer::BackOff`], and lasts at least `timeouts.back_off`. From Part E on, it is random, and its
-//!   range grows with every rejection, up to about 64 times that minimum.
+//!   range grows with every rejected ballot, up to about 64 times that minimum.
+//! - A timer that is no longer needed may be canceled, or may fire without an effect.
 //! - A proposer that knows the value replies to an `Ask` with `Chosen`. Otherwise it does not reply.
 //! - Storage holds the round as a `u64` under `ROUND`.
 
@@ -84,7 +85,7 @@ pub(crate) enum Phase {
 pub struct Proposer {
     acceptors: Arc<[NodeId]>,
     timeouts: Timeouts,
-    /// The highest round that this proposer has used or seen in a `Nack`.
+    /// The highest round that this proposer has used, or that has rejected one of its ballots.
     pub(crate) round: u64,
     /// The first client's value, which is proposed if phase 1 finds no accepted proposal.
     pub(crate) value: Option<Value>,
@@ -172,6 +173,8 @@ impl Proposer {
     }
 
     /// Starts phase 2a once phase 1 has enough promises, with properties 1, 2, 4 and 5, and from Part E on 11 and 12.
+    ///
+    /// Until Part E, only a `Request` starts a ballot, so the proposer has a value.
     fn propose(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: choose the value that may be proposed
         let Phase::Preparing { ballot, promises } = &self.phase else { return };

@@ -90,6 +90,19 @@ fn missing_rows_and_sentences_are_not_written() {
 }
 
 #[test]
+fn text_beside_the_figures_is_kept() {
+    let course = Fixture::new();
+    let table =
+        "| page | topic | points |\n|---|---|---|\n| Part A | `a \\| b` | 3 |\n| Part B | more | 3 |\n";
+    let right = course.read(README) + table + "\n**1 of 3 tests passes, and 2 fail**\n";
+    course.write(README, &right.replace("b` | 3", "b` | 4"));
+
+    course.course(&["check", "01", "--fix"]).expect(0, &["changed 01-counter/README.md"]);
+
+    assert_eq!(course.read(README), right);
+}
+
+#[test]
 fn named_lab_also_updates_the_tables_of_paths() {
     let course = Fixture::new();
     course.write("paths.toml", PATHS);

@@ -25,7 +25,7 @@ pub fn three_way(base: &str, edited: &str, patched: &str) -> Result<String> {
     for hunk in &of_patch {
         ensure!(
             !all.iter().any(|edit| is_conflict(&edit.old, &hunk.old)),
-            "the edit overlaps the patch's change at its former line {}",
+            "the edit touches the patch's change at its former line {}",
             hunk.old.start + 1
         );
     }

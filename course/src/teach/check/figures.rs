@@ -74,6 +74,10 @@ impl<'a> Table<'a> {
         let expected = format!("{value}, as in {source}");
         match row.cells.get(index) {
             Some(cell) if cell.trim() == value => {}
+            Some(_) if row.cells.len() != self.header.cells.len() => {
+                let found = format!("a row of {} cells with {what}", row.cells.len());
+                file.at_line(row.line, &found, "as many cells as the header has", "correct the row");
+            }
             Some(cell) => {
                 let found = format!("`{}` as {what}", cell.trim());
                 file.correct(range_of(self.page, cell), &format!(" {value} "), &found, &expected);
@@ -85,8 +89,18 @@ impl<'a> Table<'a> {
 
 impl<'a> Row<'a> {
     fn parse(line: usize, text: &'a str) -> Option<Self> {
-        let cells = text.trim().strip_prefix('|')?.trim_end_matches('|').split('|');
-        Some(Row { line, cells: cells.collect() })
+        let text = text.trim().strip_prefix('|')?.trim_end_matches('|');
+        let mut cells = Vec::new();
+        let mut start = 0;
+        for (index, _) in text.match_indices('|') {
+            // An escaped bar is a part of its cell.
+            if !text[..index].ends_with('\\') {
+                cells.push(&text[start..index]);
+                start = index + 1;
+            }
+        }
+        cells.push(&text[start..]);
+        Some(Row { line, cells })
     }
 
     /// Returns whether the first cell is `[Part A](…)`, `Part A` or `A`, for the part A.
@@ -241,6 +255,23 @@ fn check_part_page(page: &mut Checked, part: &Part) {
 fn stated_test_count(line: &str) -> Option<(usize, &str)> {
     let rest = TEST_COUNT_PREFIXES.iter().find_map(|prefix| line.strip_prefix(prefix))?;
     let (number, words) = rest.split_once(' ')?;
-    let after = words.strip_prefix("tests").or_else(|| words.strip_prefix("test"))?;
+    let after = words.strip_prefix(if number == "1" { "test" } else { "tests" })?;
+    // "The 2 tests of `closest`" counts only some of the part's tests.
+    if after.starts_with(char::is_alphanumeric) || after.starts_with(" of `") || after.starts_with(" for `") {
+        return None;
+    }
     Some((number.parse().ok()?, &rest[..rest.len() - after.len()]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_count_of_the_whole_part_is_stated() {
+        assert_eq!(stated_test_count("The 12 tests take a second."), Some((12, "12 tests")));
+        assert_eq!(stated_test_count("The part has 1 test."), Some((1, "1 test")));
+        assert_eq!(stated_test_count("The 44 test datagrams come from Python."), None);
+        assert_eq!(stated_test_count("The 2 tests of `closest` use one table."), None);
+    }
 }

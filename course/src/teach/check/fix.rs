@@ -1,6 +1,6 @@
 //! `cargo course check --fix`: writes the corrections that the checks have calculated.
 
-use super::{Linter, bugs, figures, lab_table, paths};
+use super::{Linter, bugs, figures, lab_table, paths, sizes};
 use crate::teach::bugs::{patch, repair};
 use anyhow::Result;
 use course_run::lab::{self, Folder, Lab};
@@ -44,7 +44,10 @@ pub fn run(
     if is_whole_course {
         bugs::check_other_patches(&mut linter)?;
     }
-    if let Ok(labs) = lab::all(workspace) {
+    // A file with malformed markers would count as 0 lines in the tables of the paths.
+    if let Ok(labs) = lab::all(workspace)
+        && labs.iter().all(sizes::are_known)
+    {
         paths::check(&mut linter, &labs);
     }
 

@@ -11,7 +11,7 @@
 //! 3. **Evidence is sound.** The network duplicates, delays and reorders replies. None of that may make the proposer count
 //!    a majority that does not exist.
 //! 4. **Any majority is enough.** The other acceptors may be down, and the majority may differ between the phases. Every
-//!    acceptor is therefore asked, and the proposer goes on as soon as it safely can.
+//!    acceptor is therefore asked, and the proposer continues as soon as it safely can.
 //! 5. **Loss only delays.** An acceptor that owes a reply is asked again until the phase is over. One that has replied
 //!    in this phase is not asked again, because that would only add load.
 //! 6. **Every client receives the chosen value** as soon as the proposer's current ballot has chosen it, and never earlier,

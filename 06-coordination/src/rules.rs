@@ -473,3 +473,35 @@ impl Monitor<Node> for Rules {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tree::Session;
+    use crate::znode::Znode;
+    use simnet::StateMachine;
+
+    /// Returns a tree in which `/queue` has `children` children, and counts `counted`.
+    fn queue(children: i32, counted: i32) -> Tree {
+        let mut znodes = Tree::default().nodes().clone();
+        znodes.get_mut("/").expect("a tree has a root").children += 1;
+        znodes.put("/queue", Some(Znode { children: counted, ..Znode::default() }));
+        for child in 0..children {
+            znodes.put(&format!("/queue/{child}"), Some(Znode::default()));
+        }
+
+        // Restoring a snapshot needs no task, and accepts a wrong count.
+        let fields: (Zxid, _, BTreeMap<SessionId, Session>) = (0, znodes, BTreeMap::new());
+        Tree::restore(&postcard::to_allocvec(&fields).expect("a tree is serializable")).expect("it is a tree")
+    }
+
+    #[test]
+    fn a_large_tree_is_scanned_as_soon_as_a_child_count_is_wrong() {
+        let mut rules = Rules::default();
+        assert!(rules.is_scan_due(&queue(500, 500)), "the parents are not known yet");
+
+        assert!(!rules.is_scan_due(&queue(501, 501)));
+        assert!(rules.is_scan_due(&queue(500, 501)));
+        assert!(rules.is_scan_due(&queue(502, 501)));
+    }
+}

@@ -330,3 +330,45 @@ pub fn judge_history(outputs: &[TimedOutput<Output>]) -> Judgement {
     linearizability::check(&Keyed::new(Cell), &history, HISTORY_BUDGET)
         .judge(HISTORY, "an order of the calls that explains every answer")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a server with a large store, and a monitor that has scanned it and expects one append to `k0`.
+    fn large_store() -> (Server, Invariants, Append) {
+        let mut server = Server::new(Semantics::AtMostOnce);
+        for key in 0..10 * SMALL_REGISTRY {
+            server.registry.put(&format!("k{key}"), "");
+        }
+        let append = Append { key: "k0".to_string(), text: format!("a{END}") };
+        let mut monitor = Invariants::of(Semantics::AtMostOnce);
+        monitor.appended.insert(append.clone());
+        monitor.check_registry(&server, true).expect("nothing has been appended");
+        (server, monitor, append)
+    }
+
+    #[test]
+    fn a_repeated_append_to_a_large_store_is_reported_at_once() {
+        let (mut server, mut monitor, append) = large_store();
+        let mut execute = || {
+            monitor.requested_key = Some(append.key.clone());
+            server.registry.append(&append.key, &append.text);
+            server.carried_out += 1;
+            monitor.check_registry(&server, false)
+        };
+
+        execute().expect("the first execution is correct");
+        let violation = execute().expect_err("the second execution is a duplicate");
+        assert_eq!(violation.rule, ONCE);
+    }
+
+    #[test]
+    fn an_answered_append_that_a_large_store_lacks_is_reported_at_once() {
+        let (server, mut monitor, append) = large_store();
+        monitor.unverified.insert(append);
+
+        let violation = monitor.check_registry(&server, false).expect_err("the append is missing");
+        assert_eq!(violation.rule, KEPT);
+    }
+}

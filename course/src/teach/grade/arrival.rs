@@ -2,6 +2,7 @@
 
 use super::download::upload::Upload;
 use super::gradebook::Gradebook;
+use super::platform::account::Platform;
 use super::results::upload_history::UploadHistory;
 use super::scores::origin::Origin;
 use super::submission::doubts::{EQUALS_SUPERSEDED, UNKNOWN_ORDER};
@@ -33,11 +34,19 @@ impl Arrival {
         let origin = attempts.pop().expect("an upload has a file");
 
         let mut history = book.upload_history(&upload.key());
+        let is_unordered = if upload.key().0 == Some(Platform::Moodle) {
+            history.is_unordered_in_moodle(&origin, &attempts, book.has_only_emailed(&upload.key()))
+        } else {
+            history.is_unordered(&origin, &attempts)
+        };
+
         let mut doubt = None;
         if history.has_superseded(&origin) {
             doubt = Some(EQUALS_SUPERSEDED);
-        } else if history.is_unordered(&origin, &attempts) {
+        } else if is_unordered {
             doubt = Some(UNKNOWN_ORDER);
+            attempts.push(origin.clone());
+            history.record_unordered(attempts);
         } else {
             history.record(&origin, &attempts);
         }

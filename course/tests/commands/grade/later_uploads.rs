@@ -7,6 +7,7 @@ use std::fs::{self, File};
 const GRADES: &str =
     "Student,ID,SIS Login ID,Section,Lab 1 (71)\nPoints Possible,,,,60\nAda,1001,ada1,S,\nBen,1002,ben2,S,\n";
 const GROUPS: &str = "name,canvas_user_id,group_name\nAda,1001,Team_101\nBen,1002,Team_101\n";
+const WORKSHEET: &str = "Identifier,Full name,Email address,Grade,Maximum Grade\nParticipant 4002,Ben Bo,bbo@example.edu,,60.00\n";
 
 impl Class {
     /// Saves a solution that earns 6 points at `path`, which is beside the class's directory.
@@ -116,6 +117,49 @@ fn known_email_does_not_hide_a_new_upload() {
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn choice_of_the_email_outlasts_the_next_download() {
+    let class = graded_class();
+    class.save_right(&format!("download/ben2/{FILE}"));
+    class.regrade("download").expect(0, &[]);
+    for directory in ["download", "fresh"] {
+        class.save(&format!("{directory}/ben_1002_59_counter.rs"), &class.solution_with_body("7"));
+    }
+    class.regrade("download").expect(3, &["held back"]);
+
+    for path in ["download/ben2", "fresh", "download"] {
+        class.regrade(path).expect(0, &[]);
+        class.expect_export("Ben,1002,,60\n");
+    }
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn upload_from_moodle_and_an_email_have_no_order() {
+    require_sandbox();
+    let class = Class::new();
+    let upload = "Ben Bo_4002_assignsubmission_file_/counter.rs";
+    class.save_right(&format!("download/bbo/{FILE}"));
+    fs::write(class.path("export.csv"), WORKSHEET).unwrap();
+    class.grade_into("results", "download", &["--roster", &class.path("export.csv")]).expect(0, &[]);
+
+    class.save_wrong(&format!("moodle/{upload}"));
+    for _ in 0..2 {
+        class.regrade("moodle").expect(3, &["held back", "either may be the later one"]);
+    }
+    class.regrade("download").expect(0, &[]);
+    class.regrade("moodle").expect(3, &["held back", "superseded"]);
+
+    // The emailed file does not hide a new upload, which the instructor then chooses.
+    for directory in ["download", "moodle"] {
+        class.save(&format!("{directory}/{upload}"), &class.solution_with_body("7"));
+    }
+    class.regrade("download").expect(3, &["held back", "either may be the later one"]);
+    class.grade_into("results", "moodle", &["--accept", "4002"]).expect(0, &[]);
+    class.regrade("moodle").expect(0, &[]);
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn first_download_after_an_email_is_held_back() {
     require_sandbox();
     let class = Class::new();
@@ -143,6 +187,9 @@ fn newer_result_of_a_group_does_not_hide_a_members_email() {
     let marks = class.result("students/Ben/marks.json").replace("\"datetime\": \"20", "\"datetime\": \"19");
     class.save("results/students/Ben/marks.json", &marks);
 
+    class.regrade("download").expect(3, &["not graded"]);
+    // Beside the download, the emailed file decides nothing.
+    class.save_right(&format!("download/Ben/{FILE}"));
     class.regrade("download").expect(3, &["not graded"]);
 
     class.regrade("email").expect(0, &[]);

@@ -63,6 +63,11 @@ impl Gradebook<'_> {
         }
     }
 
+    /// Whether the result with this `key` belongs to no platform's account yet.
+    pub fn has_only_emailed(&self, key: &StudentKey) -> bool {
+        self.scores.get(key).is_some_and(|score| score.account.is_none())
+    }
+
     fn key_of_earlier_result(&self, upload: &Upload, keys_by_owners: &KeysByOwners) -> Option<StudentKey> {
         // A Gradescope submission that was graded without its index has a row that is named after its directory.
         let directories = upload.files.iter().filter(|file| file.name.starts_with("submission_"));

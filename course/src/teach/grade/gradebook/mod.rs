@@ -410,7 +410,7 @@ impl<'a> Gradebook<'a> {
 
             if let Some(other) = scores.iter().find(|other| may_be_later(other, &row)) {
                 row.not_graded = Some(format!(
-                    "{0} did not come from the platform, and may be the later upload; grade it again if it is, and otherwise delete students/{0}/",
+                    "{0} did not come from the platform, and may be the later upload; grade it alone if it is, and otherwise delete students/{0}/",
                     other.student
                 ));
             }

@@ -3,6 +3,7 @@
 //! ```text
 //! students/NAME/uploads/superseded-50002-9f3c1a7e5b2d8c40   Canvas's attachment ID, and a hash of the contents
 //! students/NAME/uploads/latest-none-41d0c6b2e87a9f35        a file that came by email
+//! students/NAME/uploads/unordered-50009-7b20e5d1c4a8f963    an upload that may be earlier or later than the latest one
 //! ```
 //!
 //! Each upload is an empty file, so that copying one grader's directory over another's joins their histories.
@@ -18,6 +19,7 @@ use std::path::Path;
 const DIR: &str = "uploads";
 const LATEST: &str = "latest";
 const SUPERSEDED: &str = "superseded";
+const UNORDERED: &str = "unordered";
 
 /// What a file's name has in place of a missing ID or hash.
 const NONE: &str = "none";
@@ -28,6 +30,8 @@ pub struct UploadHistory {
     /// There are several only after a merge.
     latest: BTreeSet<Origin>,
     superseded: BTreeSet<Origin>,
+    /// The uploads that wait for the instructor to choose between them and the latest one.
+    unordered: BTreeSet<Origin>,
 }
 
 impl UploadHistory {
@@ -43,6 +47,8 @@ impl UploadHistory {
                 history.latest.insert(origin);
             } else if state == SUPERSEDED {
                 history.superseded.insert(origin);
+            } else if state == UNORDERED {
+                history.unordered.insert(origin);
             }
         }
         history.latest.retain(|origin| !history.superseded.contains(origin));
@@ -61,7 +67,8 @@ impl UploadHistory {
         let dir = student_dir.join(DIR);
         let latest = self.latest.iter().map(|origin| dir.join(file_name(LATEST, origin)));
         let superseded = self.superseded.iter().map(|origin| dir.join(file_name(SUPERSEDED, origin)));
-        let paths: Vec<_> = latest.chain(superseded).collect();
+        let unordered = self.unordered.iter().map(|origin| dir.join(file_name(UNORDERED, origin)));
+        let paths: Vec<_> = latest.chain(superseded).chain(unordered).collect();
 
         for path in paths.iter().filter(|path| !path.exists()) {
             files::write(path, "")?;
@@ -107,6 +114,27 @@ impl UploadHistory {
         }
     }
 
+    /// Like [`Self::is_unordered`], for a student of Moodle, whose uploads have no IDs. `is_first_download` is set if
+    /// only emailed files have been graded for them.
+    pub fn is_unordered_in_moodle(
+        &self,
+        upload: &Origin,
+        earlier: &[Origin],
+        is_first_download: bool,
+    ) -> bool {
+        if self.is_latest_code(upload) {
+            let is_known = |origin: &Origin| self.latest.contains(origin) || self.superseded.contains(origin);
+            return !earlier.iter().all(is_known);
+        }
+        !self.latest.is_empty() && (is_first_download || self.unordered.contains(upload))
+    }
+
+    /// Remembers `uploads`, so that they are superseded if the instructor chooses the emailed file.
+    pub fn record_unordered(&mut self, uploads: Vec<Origin>) {
+        let is_new = |origin: &Origin| !self.latest.contains(origin) && !self.superseded.contains(origin);
+        self.unordered.extend(uploads.into_iter().filter(is_new));
+    }
+
     /// Makes `upload` the latest one, which supersedes all others, including the `earlier` ones that came with it.
     pub fn record(&mut self, upload: &Origin, earlier: &[Origin]) {
         // Without an ID, only new code shows that an upload is a later one.
@@ -119,6 +147,13 @@ impl UploadHistory {
         }
         if !self.latest.is_empty() {
             self.superseded.extend(earlier.iter().filter(|origin| !self.latest.contains(origin)).cloned());
+        }
+        if self.is_latest_code(upload) {
+            let unordered = std::mem::take(&mut self.unordered);
+            // Among uploads from Canvas, the IDs decide.
+            if upload.attachment_id.is_none() {
+                self.superseded.extend(unordered.difference(&self.latest).cloned());
+            }
         }
     }
 

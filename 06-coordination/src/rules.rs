@@ -69,6 +69,8 @@ pub struct Rules {
     contended: BTreeSet<String>,
     /// The paths of the znodes that had children when a large tree was last scanned.
     parents: Vec<String>,
+    /// The number of the server's events since a large tree was last scanned.
+    events_since_scan: usize,
     /// The number of open sessions after the server's last event.
     open_sessions: usize,
     /// The connections that have a persistent watch, and so may receive any number of events.
@@ -101,8 +103,9 @@ fn has_orphan(tree: &Tree) -> bool {
 impl Rules {
     /// Returns whether the server's `tree` must be scanned after an event.
     ///
-    /// A large tree has few znodes with children, so it is scanned only if their counts no longer add up to the number
-    /// of znodes, or if an ephemeral znode has outlived a session that has just ended.
+    /// A large tree has few znodes with children, so it is scanned at once if their counts no longer add up to the number
+    /// of znodes, or if an ephemeral znode has outlived a session that has just ended. To find other errors at a
+    /// constant cost per event, it is also scanned once per as many events as it has znodes.
     fn is_scan_due(&mut self, tree: &Tree) -> bool {
         let has_session_ended = tree.sessions().len() < self.open_sessions;
         self.open_sessions = tree.sessions().len();
@@ -119,7 +122,13 @@ impl Rules {
             self.parents =
                 znodes.iter().filter(|(_, znode)| znode.children > 0).map(|(path, _)| path).collect();
         }
-        !adds_up
+
+        self.events_since_scan += 1;
+        let is_due = !adds_up || self.events_since_scan >= znodes.len();
+        if is_due {
+            self.events_since_scan = 0;
+        }
+        is_due
     }
 
     /// Checks the server's tree for invariants 1 (ephemeral znodes end with their session) and 2 (child counts
@@ -503,5 +512,14 @@ mod tests {
         assert!(!rules.is_scan_due(&queue(501, 501)));
         assert!(rules.is_scan_due(&queue(500, 501)));
         assert!(rules.is_scan_due(&queue(502, 501)));
+    }
+
+    #[test]
+    fn a_large_tree_whose_counts_add_up_is_still_scanned_periodically() {
+        let (mut rules, tree) = (Rules::default(), queue(500, 500));
+        rules.is_scan_due(&tree);
+
+        let events = 0..3 * tree.nodes().len();
+        assert_eq!(events.filter(|_| rules.is_scan_due(&tree)).count(), 3);
     }
 }

@@ -77,6 +77,9 @@ impl<'a> Intended<'a> {
             _ if *world == WorldKind::Sim && self.experiment.contains_key("topology") => {
                 "a simulation with a topology".to_owned()
             }
+            _ if *world == WorldKind::Sim && self.experiment.contains_key("placement") => {
+                "a simulation with a placement".to_owned()
+            }
             _ if *world == WorldKind::Sim => "a simulation without a topology".to_owned(),
             _ => format!("the {world} world"),
         }

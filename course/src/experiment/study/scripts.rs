@@ -59,7 +59,8 @@ impl Scripts {
         Scripts { directory, files }
     }
 
-    /// Returns the cell for a run that began when the files were found. It omits the files that the run has written.
+    /// Returns the cell for a run that began when the files were found. It omits the files that the run has written,
+    /// except scripts, because an edit looks the same.
     pub fn cell(&self) -> (String, String) {
         let mut entries = Vec::new();
         for (path, version) in &self.files {

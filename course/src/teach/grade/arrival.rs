@@ -43,7 +43,7 @@ impl Arrival {
         let mut doubt = None;
         if history.has_superseded(&origin) {
             doubt = Some(EQUALS_SUPERSEDED);
-        } else if is_unordered {
+        } else if is_unordered || (history.awaits_choice(&origin) && book.uploads.len() > 1) {
             doubt = Some(UNKNOWN_ORDER);
             attempts.push(origin.clone());
             history.record_unordered(attempts);

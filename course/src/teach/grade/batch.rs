@@ -29,8 +29,8 @@ const MAX_EXPORTS: usize = 10;
 pub struct Batch<'a> {
     /// One upload per student.
     pub arrivals: &'a [Arrival],
-    /// Whether the class has uploads from Canvas or Moodle, but this run grades only files that came in another way.
-    pub is_only_email: bool,
+    /// Whether the class has uploads from Canvas or Moodle, and this run grades one upload, which has no account there.
+    pub is_one_email: bool,
     /// The parts that are graded.
     pub selection: &'a Selection,
     /// The starter's files, as they were handed out.
@@ -157,7 +157,7 @@ impl Batch<'_> {
             },
         };
         // Between a platform's upload and a separate result of an emailed file, the one that was graded last counts.
-        if !is_cached || self.is_only_email {
+        if !is_cached || self.is_one_email {
             score.datetime = timestamp::now();
         }
         if score.commit.as_ref().is_none_or(|commit| commit.ends_with("-dirty")) {

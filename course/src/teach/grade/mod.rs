@@ -179,8 +179,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let given = starters.given.clone();
     let batch = Batch {
         arrivals: &arrivals,
-        is_only_email: book.has_platform_uploads()
-            && arrivals.iter().all(|arrival| arrival.upload.account.is_none()),
+        is_one_email: book.has_platform_uploads()
+            && matches!(&book.uploads[..], [upload] if upload.account.is_none()),
         selection: &selection,
         given: &given,
         first_seed,

@@ -125,6 +125,11 @@ fn choice_of_the_email_outlasts_the_next_download() {
         class.save(&format!("{directory}/ben_1002_59_counter.rs"), &class.solution_with_body("7"));
     }
     class.regrade("download").expect(3, &["held back"]);
+    // Among other emailed files, it decides nothing.
+    for student in ["ada1", "ben2"] {
+        class.save_right(&format!("emails/{student}/{FILE}"));
+    }
+    class.regrade("emails").expect(3, &["held back"]);
 
     for path in ["download/ben2", "fresh", "download"] {
         class.regrade(path).expect(0, &[]);
@@ -160,6 +165,21 @@ fn upload_from_moodle_and_an_email_have_no_order() {
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn upload_from_moodle_without_code_does_not_hold_back_an_email() {
+    require_sandbox();
+    let class = Class::new();
+    class.save("download/Ben Bo_4002_assignsubmission_file_/slides.pdf", "%PDF-1.7");
+    fs::write(class.path("export.csv"), WORKSHEET).unwrap();
+    class.grade_into("results", "download", &["--roster", &class.path("export.csv")]).expect(3, &[]);
+    class.save_right(&format!("download/bbo/{FILE}"));
+
+    for path in ["download/bbo", "download"] {
+        class.regrade(path).expect(0, &[]);
+    }
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn first_download_after_an_email_is_held_back() {
     require_sandbox();
     let class = Class::new();
@@ -168,8 +188,10 @@ fn first_download_after_an_email_is_held_back() {
     class.save_wrong("canvas/ben_1002_52_counter.rs");
 
     class.regrade("canvas").expect(3, &["held back"]);
+    class.save_wrong("download/ben_1002_52_counter.rs");
+    class.regrade("download").expect(3, &["held back"]);
 
-    class.regrade("download").expect(0, &[]);
+    class.regrade("download/ben2").expect(0, &[]);
     class.expect_export("Ben,1002,,60\n");
     assert_eq!(class.canvas_reports(), ["ben_1002_52_report.html"]);
 }
@@ -191,9 +213,14 @@ fn newer_result_of_a_group_does_not_hide_a_members_email() {
     // Beside the download, the emailed file decides nothing.
     class.save_right(&format!("download/Ben/{FILE}"));
     class.regrade("download").expect(3, &["not graded"]);
+    // Nor does it among other emailed files.
+    for student in ["Ada", "Ben"] {
+        class.save_right(&format!("emails/{student}/{FILE}"));
+    }
+    class.regrade("emails").expect(3, &["not graded"]);
 
     class.regrade("email").expect(0, &[]);
-    class.expect_export("Ada,1001,,1\nBen,1002,,6\n");
+    class.expect_export("Ada,1001,,6\nBen,1002,,6\n");
 }
 
 #[test]

@@ -52,6 +52,9 @@ impl UploadHistory {
             }
         }
         history.latest.retain(|origin| !history.superseded.contains(origin));
+        history
+            .unordered
+            .retain(|origin| !history.superseded.contains(origin) && !history.latest.contains(origin));
 
         if !student_dir.join(DIR).exists()
             && let Some(score) = files::read_json::<SubmissionScore>(&student_dir.join("marks.json"))
@@ -105,7 +108,7 @@ impl UploadHistory {
             // This is the first download, and a file that came by email was graded before it.
             (Some(_), None) => !self.latest.is_empty() && !self.is_latest_code(upload),
             // A known file that came by email lies beside a new upload from Canvas.
-            (None, Some(_)) => {
+            (None, _) => {
                 let is_new =
                     |origin: &Origin| origin.attachment_id > known_id && !origin.has_same_contents(upload);
                 self.is_latest_code(upload) && earlier.iter().any(is_new)
@@ -124,9 +127,14 @@ impl UploadHistory {
     ) -> bool {
         if self.is_latest_code(upload) {
             let is_known = |origin: &Origin| self.latest.contains(origin) || self.superseded.contains(origin);
-            return !earlier.iter().all(is_known);
+            return earlier.iter().any(|origin| origin.contents.is_some() && !is_known(origin));
         }
         !self.latest.is_empty() && (is_first_download || self.unordered.contains(upload))
+    }
+
+    /// Whether `upload` is the emailed file, and the instructor has yet to choose between it and another upload.
+    pub fn awaits_choice(&self, upload: &Origin) -> bool {
+        upload.attachment_id.is_none() && self.is_latest_code(upload) && !self.unordered.is_empty()
     }
 
     /// Remembers `uploads`, so that they are superseded if the instructor chooses the emailed file.

@@ -94,16 +94,12 @@ pub struct Roles {
     /// A group is removed if the mean load of the remaining groups would be below this many samples per
     /// second.
     pub low: u32,
-    /// See [`Layout::asks_first`]. It is set for a node that is started by hand.
-    #[serde(skip)]
-    pub asks_first: bool,
 }
 
 impl Default for Roles {
     /// Returns a cluster with two publishers, two brokers and one subscriber.
     fn default() -> Self {
         Roles {
-            asks_first: false,
             publishers: 2,
             subscribers: 1,
             brokers: 2,
@@ -233,21 +229,20 @@ impl Roles {
             records: self.publishers.div_ceil(self.topics.max(1)).max(brokers),
             has_brokers: brokers > 0,
             pace: self.pace(),
-            asks_first: self.asks_first,
+            asks_first: false,
         }
     }
 
     /// Builds the cluster. Node IDs are assigned to publishers, brokers, subscribers and directory nodes, in
     /// that order.
     pub fn cluster(&self) -> Cluster<Node> {
-        self.cluster_with_offers(&|index| self.offer(index))
+        self.cluster_with(self.layout(), &|index| self.offer(index))
     }
 
-    /// Builds the cluster with `offer` in place of [`Roles::offer`].
-    pub(crate) fn cluster_with_offers(&self, offer: &dyn Fn(u32) -> Offer) -> Cluster<Node> {
+    /// Builds the cluster with `layout` and `offer` in place of [`Roles::layout`] and [`Roles::offer`].
+    pub(crate) fn cluster_with(&self, layout: Layout, offer: &dyn Fn(u32) -> Offer) -> Cluster<Node> {
         let mut cluster = Cluster::new();
         let pace = self.pace();
-        let layout = self.layout();
         let node = move |me: NodeId, role: Role| Node::new(Directory::new(me, &layout), role, pace);
 
         let group: Vec<NodeId> =

@@ -5,8 +5,8 @@ use crate::chord::rules::describe_ring;
 use crate::cluster::{Contract, Roles, Way};
 use crate::contract::{Offer, fits};
 pub use crate::deprecated::setup::*;
-use crate::directory::Kind;
 use crate::directory::ring::FOUNDERS;
+use crate::directory::{Kind, Layout};
 use crate::front::timeline;
 use crate::liveness::must_converge;
 use crate::measure::Measures;
@@ -49,7 +49,7 @@ pub fn storm_of(trial: &Trial, change: impl FnOnce(Roles) -> Roles) -> Sim<Node>
         ..roles.offer(index)
     };
     let mut sim = trial
-        .sim(&roles.cluster_with_offers(&offer))
+        .sim(&roles.cluster_with(roles.layout(), &offer))
         .with_hub(weather.hub())
         .with_sync_delay(*sync_delay)
         .with_plan(plan)
@@ -258,7 +258,7 @@ impl Setup for Roles {
     }
 
     fn cluster_for_manual_start(&self) -> Cluster<Node> {
-        Roles { asks_first: true, ..self.clone() }.cluster()
+        self.cluster_with(Layout { asks_first: true, ..self.layout() }, &|index| self.offer(index))
     }
 
     fn sized(self, count: &dyn Fn(&str) -> u32) -> Self {

@@ -62,7 +62,7 @@ impl Acceptor {
 
     /// Handles a `Prepare` from the proposer `from` (phase 1b), with properties 1 to 3, and from Part D on 5.
     ///
-    /// It may use [`is_below_promise`](Self::is_below_promise) and [`refuse`](Self::refuse).
+    /// It may use `is_below_promise` and `refuse`.
     pub fn prepare(&mut self, from: NodeId, ballot: Ballot, ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: answer a Prepare
         if self.is_below_promise(ballot) {
@@ -79,7 +79,7 @@ impl Acceptor {
 
     /// Handles an `Accept` from the proposer `from` (phase 2b), with properties 1 to 4, and from Part D on 5.
     ///
-    /// It may use [`is_below_promise`](Self::is_below_promise) and [`refuse`](Self::refuse).
+    /// It may use `is_below_promise` and `refuse`.
     pub fn accept(&mut self, from: NodeId, proposal: Proposal, ctx: &mut Ctx<'_>) {
         // solution: begin — Part A: answer an Accept
         if self.is_below_promise(proposal.ballot) {

@@ -158,7 +158,7 @@ impl Proposer {
     /// Handles a `Promise` from the acceptor `from`, which reports the proposal that it has `accepted`, with properties 3
     /// and 4.
     ///
-    /// It may use [`majority`] and [`propose`](Self::propose).
+    /// It may use [`majority`] and `propose`.
     pub fn promise(&mut self, from: NodeId, ballot: Ballot, accepted: Option<Proposal>, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: count a Promise
         let Phase::Preparing { ballot: current, promises } = &mut self.phase else { return };
@@ -199,7 +199,7 @@ impl Proposer {
 
     /// Handles an `Accepted` from the acceptor `from`, with properties 3, 4 and 6.
     ///
-    /// It may use [`majority`] and [`chosen`](Self::chosen).
+    /// It may use [`majority`] and `chosen`.
     pub fn accepted(&mut self, from: NodeId, proposal: Proposal, ctx: &mut Ctx<'_>) {
         // solution: begin — Part B: count an Accepted
         let Phase::Accepting { proposal: current, accepted } = &mut self.phase else { return };
@@ -227,7 +227,7 @@ impl Proposer {
     /// Handles a `Nack` of `ballot` from an acceptor that has promised the higher ballot `promised`, with properties 7
     /// and 8.
     ///
-    /// It may use [`current_ballot`](Self::current_ballot) and [`backoff`](Self::backoff), which needs `rejections`.
+    /// It may use `current_ballot` and `backoff`, which needs `rejections`.
     pub fn nack(&mut self, ballot: Ballot, promised: Ballot, ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: handle a Nack
         if self.current_ballot() != Some(ballot) {

@@ -516,10 +516,16 @@ mod tests {
 
     #[test]
     fn a_large_tree_whose_counts_add_up_is_still_scanned_periodically() {
-        let (mut rules, tree) = (Rules::default(), queue(500, 500));
-        rules.is_scan_due(&tree);
+        let mut rules = Rules::default();
+        let tree = queue(500, 500);
+        assert!(rules.is_scan_due(&tree), "the parents are not known yet");
 
-        let events = 0..3 * tree.nodes().len();
-        assert_eq!(events.filter(|_| rules.is_scan_due(&tree)).count(), 3);
+        let mut scans = 0;
+        for _ in 0..3 * tree.nodes().len() {
+            if rules.is_scan_due(&tree) {
+                scans += 1;
+            }
+        }
+        assert_eq!(scans, 3);
     }
 }

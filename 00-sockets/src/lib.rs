@@ -37,7 +37,6 @@ compile_error!(
 pub mod client;
 pub mod datagram;
 pub mod deadline;
-mod deprecated;
 pub mod frame;
 pub mod message;
 pub mod naive;

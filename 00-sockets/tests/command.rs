@@ -186,9 +186,8 @@ fn a_full_disk_is_an_error() {
 fn reply_is_printed_even_if_the_server_never_closes() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let port = listener.local_addr().unwrap().port().to_string();
-    // This also checks that `--patience` works as an alias of `--timeout`.
     let mut client =
-        Program::start(&mut command(&["client", "127.0.0.1", &port, "5", "1", "--patience", "3s"]));
+        Program::start(&mut command(&["client", "127.0.0.1", &port, "5", "1", "--timeout", "3s"]));
     let mut stream = accept(&listener);
     let mut answer = [0; 21];
     (answer[3], answer[20]) = (17, 120);

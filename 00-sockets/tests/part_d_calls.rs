@@ -9,7 +9,7 @@ use simnet::solo::Sent;
 use simnet::swarm::NetworkConditions;
 use simnet::{Campaign, Chance, Delay, DiskOutcome, Judgement, NodeId, Observe, Sim, Solo, Trial, this_test};
 use sockets::rpc::call::{LONGEST_TEXT, dispatch};
-use sockets::rpc::rules::{ANSWERED, judge_history, situation};
+use sockets::rpc::rules::{ANSWERED, coverage_goal, judge_history};
 use sockets::rpc::setup::{Roles, Scene, all_done};
 use sockets::rpc::{
     Answer, Call, Client, Message, Node, Output, Registry, RequestId, Semantics, Server, View,
@@ -783,7 +783,7 @@ fn part_d_seventy_thousand_calls_are_carried_out_once() {
 /// 2,000 seeds of network faults with 1 to 3 clients: invariants 1 to 4 hold.
 #[test]
 fn part_d_calls_survive_any_weather() {
-    let reached = [situation::COPY, situation::OLD_COPY, situation::STALE_ANSWER];
+    let reached = [coverage_goal::COPY, coverage_goal::OLD_COPY, coverage_goal::STALE_ANSWER];
     Campaign::new(this_test!())
         .seeds(2_000)
         .reaching(&reached)
@@ -796,7 +796,7 @@ fn part_d_calls_survive_any_weather() {
 fn part_d_calls_survive_any_storm_with_crashes() {
     Campaign::new(this_test!())
         .seeds(2_000)
-        .reaching(&[situation::COPY, situation::COPY_AFTER_CRASH])
+        .reaching(&[coverage_goal::COPY, coverage_goal::COPY_AFTER_CRASH])
         .firing(&["crash", "crash_amid", "disk_unsynced_lost"])
         .run(|trial| Scene::from_seed(trial.seed, true).check_safety_and_liveness(trial));
 }

@@ -15,17 +15,6 @@ use std::time::Duration;
 /// More than the buffers of a connection hold.
 const REPLY_BYTES: usize = 16 << 20;
 
-/// Lets this file compile with a student's `serve/mod.rs` from a starter without `Running::finish`. Rust prefers a
-/// type's own method to that of a trait.
-#[allow(dead_code, reason = "only such a file uses it")]
-trait MissingFinish: Sized {
-    fn finish(self, _timeout: Duration) -> io::Result<()> {
-        panic!("src/serve/mod.rs lacks `mod finish;`; next: merge its current version into yours")
-    }
-}
-
-impl MissingFinish for Running {}
-
 /// Returns a server without an idle timeout, and a client whose reply it has begun to send.
 fn busy_server(model: Model, port: u16) -> (Running, TcpStream) {
     let mut house = House::new(Settings { patience: Duration::MAX, ..Settings::default() }, Arc::new(drop));

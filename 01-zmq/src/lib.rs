@@ -47,7 +47,6 @@ compile_error!(
 pub mod attach;
 pub mod bounded;
 pub mod broker;
-mod deprecated;
 pub mod endpoint;
 pub mod envelope;
 pub mod heartbeat;
@@ -72,8 +71,6 @@ pub mod weather;
 
 // This dependency only selects features, and Cargo would otherwise report it as unused.
 use workspace_hack as _;
-
-pub use deprecated::root::*;
 
 /// Returns the lab's command line with the subcommands that all labs share. It is defined in the library, so
 /// that the simulation is compiled once for both the program and the tests.

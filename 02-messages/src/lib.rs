@@ -20,14 +20,13 @@
 //!   [`simnet::lab::Setup`];
 //! - [`buffer::laws`], [`clocks::gossip`], [`commit::blocking`] and [`ben_or::standstill`], which are further
 //!   checks and workloads for the tests;
-//! - `link/text.rs`, which formats bytes for diagrams, and `deprecated.rs`, which keeps old names working;
+//! - `link/text.rs`, which formats bytes for diagrams;
 //! - `main.rs`, `rounds.rs`, `standstill.rs` and `wire.rs`, which are the program's commands.
 
 pub mod ben_or;
 pub mod buffer;
 pub mod clocks;
 pub mod commit;
-mod deprecated;
 pub mod in_order;
 pub mod link;
 pub mod mutex;
@@ -35,8 +34,6 @@ pub mod snapshot;
 
 // This dependency only selects features, and Cargo would otherwise report it as unused.
 use workspace_hack as _;
-
-pub use deprecated::root::*;
 
 /// Returns the command-line interface that all labs share, with this lab's protocols.
 ///

@@ -52,12 +52,15 @@ pub fn rounds(arguments: &Arguments) -> anyhow::Result<ExitCode> {
 fn last_decision(test_case: &TestCase<Roles>, seed: u64) -> anyhow::Result<u32> {
     let roles = &test_case.setup;
     let mut sim = test_case.begin(&Trial::new(seed, false));
-    let done = sim.run_until(roles.patience(), test_case.when_done());
+    let done = sim.run_until(roles.liveness_timeout(), test_case.when_done());
     if let Some(violation) = sim.violation() {
         bail!("seed {seed}: {violation}");
     }
     if !done {
-        bail!("seed {seed}: some process has not decided within {:?} of virtual time", roles.patience());
+        bail!(
+            "seed {seed}: some process has not decided within {:?} of virtual time",
+            roles.liveness_timeout()
+        );
     }
     Ok(sim.outputs().iter().map(|timed| timed.output.round).max().unwrap_or(0))
 }

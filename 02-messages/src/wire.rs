@@ -87,7 +87,7 @@ pub struct Network {
     #[arg(long, default_value_t = 7)]
     seed: u64,
     /// Give up after this long (seconds, or with a unit) without progress.
-    #[arg(long, alias = "patience", default_value = "30s", value_name = "SECONDS", value_parser = duration_flag::positive_seconds(3600))]
+    #[arg(long, default_value = "30s", value_name = "SECONDS", value_parser = duration_flag::positive_seconds(3600))]
     timeout: Duration,
 }
 

@@ -6,7 +6,7 @@ use assertions::{expect_no_timers, expect_timers, expect_verified, expect_with, 
 use messages::link::fragment::{Joiner, cut};
 use messages::link::number::{after, distance, largest_window};
 use messages::link::receiver::Receiver;
-use messages::link::rules::{EXACTLY_ONCE, situation};
+use messages::link::rules::{EXACTLY_ONCE, coverage_goal};
 use messages::link::sender::Sender;
 use messages::link::setup::{RECEIVER, Roles, SENDER};
 use messages::link::{Message, Node, Settings, Timer, View};
@@ -450,15 +450,22 @@ fn part_b_carries_100_000_messages() {
     };
     let storm = Storm { weather: network, ..Storm::fault_free() };
     let test_case = TestCase { setup, storm, length: Duration::from_secs(3_600) };
-    let situations =
-        [situation::WRAPPED, situation::EARLY, situation::AGAIN, situation::RESENT, situation::JOINED];
-    Campaign::new(this_test!()).seeds(1).reaching(&situations).firing(&["drop", "duplicate", "reorder"]).run(
-        |trial| {
+    let coverage_goals = [
+        coverage_goal::WRAPPED,
+        coverage_goal::EARLY,
+        coverage_goal::AGAIN,
+        coverage_goal::RESENT,
+        coverage_goal::JOINED,
+    ];
+    Campaign::new(this_test!())
+        .seeds(1)
+        .reaching(&coverage_goals)
+        .firing(&["drop", "duplicate", "reorder"])
+        .run(|trial| {
             let mut sim = test_case.begin(trial);
             sim.must_reach(Roles::GOAL, test_case.length, test_case.when_done());
             sim
-        },
-    );
+        });
 }
 
 /// Isolates the receiver for 10 seconds. The sender must back off during the outage, finish afterward, and
@@ -500,13 +507,13 @@ fn part_b_carries_everything_through_any_storm() {
     Campaign::new(this_test!())
         .seeds(4_000)
         .reaching(&[
-            situation::WRAPPED,
-            situation::EARLY,
-            situation::AGAIN,
-            situation::RESENT,
-            situation::FULL,
-            situation::JOINED,
-            situation::OLD_ACK,
+            coverage_goal::WRAPPED,
+            coverage_goal::EARLY,
+            coverage_goal::AGAIN,
+            coverage_goal::RESENT,
+            coverage_goal::FULL,
+            coverage_goal::JOINED,
+            coverage_goal::OLD_ACK,
         ])
         .firing(&["drop", "duplicate", "reorder", "partition", "one_way", "filter", "replay", "late"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));

@@ -4,7 +4,7 @@
 mod assertions;
 
 use assertions::{expect_states_above, expect_verified};
-use messages::clocks::rules::situation;
+use messages::clocks::rules::coverage_goal;
 use messages::clocks::setup::Roles;
 use messages::clocks::{LamportClock, Stamp, VectorClock};
 use simnet::lab::{Setup, TestCase};
@@ -179,12 +179,12 @@ fn part_c_clocks_agree_with_what_happened_before_in_any_weather() {
     Campaign::new(this_test!())
         .seeds(1_500)
         .reaching(&[
-            situation::CONCURRENT,
-            situation::ORDERED_THOUGH_CONCURRENT,
-            situation::TIE,
-            situation::AHEAD,
-            situation::BEHIND,
-            situation::HEARSAY,
+            coverage_goal::CONCURRENT,
+            coverage_goal::ORDERED_THOUGH_CONCURRENT,
+            coverage_goal::TIE,
+            coverage_goal::AHEAD,
+            coverage_goal::BEHIND,
+            coverage_goal::HEARSAY,
         ])
         .firing(&["drop", "duplicate", "reorder", "partition", "late", "replay", "pause", "clock"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));

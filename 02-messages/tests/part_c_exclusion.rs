@@ -8,7 +8,7 @@ use assertions::{
 };
 use messages::clocks::Stamp;
 use messages::in_order::{Carried, InOrder, Incoming, carry, nothing_lost};
-use messages::mutex::rules::{EXCLUSION, LIVENESS, situation};
+use messages::mutex::rules::{EXCLUSION, LIVENESS, coverage_goal};
 use messages::mutex::setup::Roles;
 use messages::mutex::{Exclusion, Message, Mutex, Output, Pace, Timer};
 use simnet::campaign::coverage_is_required;
@@ -260,7 +260,12 @@ fn part_c_hands_over_in_the_order_of_sending_and_once() {
 fn part_c_excludes_and_serves_everybody_in_any_weather_that_keeps_order() {
     Campaign::new(this_test!())
         .seeds(3_000)
-        .reaching(&[situation::CONTENDED, situation::TIE, situation::OVERTAKEN, situation::KNOWING])
+        .reaching(&[
+            coverage_goal::CONTENDED,
+            coverage_goal::TIE,
+            coverage_goal::OVERTAKEN,
+            coverage_goal::KNOWING,
+        ])
         .firing(&["pause", "clock"])
         .run(|trial| {
             let mut sim = TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial);
@@ -283,7 +288,7 @@ fn part_c_costs_three_messages_for_each_other_process() {
         Campaign::new(this_test!()).seeds(20).run(|trial| {
             let test_case = TestCase::fault_free(roles.clone());
             let mut sim = test_case.begin(trial);
-            sim.must_reach(LIVENESS, roles.patience(), |sim| roles.is_done_in(sim));
+            sim.must_reach(LIVENESS, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
             sim.run_for(Duration::from_secs(1));
             let got = sim.tally().messages().count;
             let expected = u64::from(3 * (processes - 1) * processes * 3);
@@ -315,7 +320,7 @@ fn part_c_without_order_two_processes_hold_the_resource_at_once() {
             .assuming_reliable_fifo_links()
             .with_monitor(Exclusion::default())
             .with_premise();
-        sim.must_reach(LIVENESS, roles.patience(), |sim| roles.is_done_in(sim));
+        sim.must_reach(LIVENESS, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
     Campaign::new(this_test!()).seeds(300).firing(&["reorder"]).run(|trial| {
@@ -325,7 +330,7 @@ fn part_c_without_order_two_processes_hold_the_resource_at_once() {
             .with_hub(Reorder::new(DELAYS))
             .with_monitor(Carried::new(Exclusion::default()))
             .with_premise();
-        sim.must_reach(LIVENESS, roles.patience(), |sim| roles.is_done_in(sim));
+        sim.must_reach(LIVENESS, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
     let reorder = Campaign::new(this_test!()).seeds(300).explore(|trial| {
@@ -349,7 +354,7 @@ fn part_c_without_order_two_processes_hold_the_resource_at_once() {
 fn part_c_channels_put_in_order_bear_any_weather_that_loses_nothing() {
     Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::CONTENDED, situation::OVERTAKEN])
+        .reaching(&[coverage_goal::CONTENDED, coverage_goal::OVERTAKEN])
         .firing(&["duplicate", "reorder", "partition", "late", "replay", "pause"])
         .run(run_storm_with_fifo_layer);
 }
@@ -372,7 +377,9 @@ fn run_storm_with_fifo_layer(trial: &Trial) -> Sim<InOrder<Mutex>> {
     sim.run_for(length);
     let all: Vec<NodeId> = (0..roles.processes).map(NodeId).collect();
     sim.stop_faults(&all, NetworkConditions::default().hub());
-    sim.must_reach(LIVENESS, roles.patience() + Duration::from_secs(600), |sim| roles.is_done_in(sim));
+    sim.must_reach(LIVENESS, roles.liveness_timeout() + Duration::from_secs(600), |sim| {
+        roles.is_done_in(sim)
+    });
     sim
 }
 

@@ -10,7 +10,7 @@ use assertions::{
 use messages::clocks::VectorClock;
 use messages::in_order::{Carried, carry, nothing_lost};
 use messages::snapshot::node::Pace;
-use messages::snapshot::rules::{ADDS_UP, CHANNELS, COMPLETED, CONSISTENT, situation};
+use messages::snapshot::rules::{ADDS_UP, CHANNELS, COMPLETED, CONSISTENT, coverage_goal};
 use messages::snapshot::setup::{BankRoles, DiffusingRoles};
 use messages::snapshot::{
     Bank, Channel, Computation, Diffusing, Global, Message, Money, Node, Output, Part, Plan, SnapshotId,
@@ -233,7 +233,7 @@ fn part_d_a_lone_process_is_its_own_snapshot() {
     let roles = BankRoles { branches: 1, initiators: 1, snapshots: 2, ..BankRoles::default() };
     Campaign::new(this_test!()).seeds(20).run(|trial| {
         let mut sim = TestCase::fault_free(roles.clone()).begin(trial);
-        sim.must_reach(COMPLETED, roles.patience(), |sim| roles.is_done_in(sim));
+        sim.must_reach(COMPLETED, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
 }
@@ -243,7 +243,7 @@ fn part_d_a_lone_process_is_its_own_snapshot() {
 fn part_d_snapshots_add_up_in_any_weather_that_keeps_order() {
     Campaign::new(this_test!())
         .seeds(3_000)
-        .reaching(&[situation::IN_CHANNEL, situation::CONCURRENT, situation::NEVER_WAS])
+        .reaching(&[coverage_goal::IN_CHANNEL, coverage_goal::CONCURRENT, coverage_goal::NEVER_WAS])
         .firing(&["pause", "clock"])
         .run(|trial| {
             let sim = TestCase::<BankRoles>::from_seed(trial.seed).check_safety_and_liveness(trial);
@@ -274,7 +274,7 @@ fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
             .assuming_reliable_fifo_links()
             .with_monitor(roles.rules())
             .with_premise();
-        sim.must_reach(COMPLETED, roles.patience(), |sim| roles.is_done_in(sim));
+        sim.must_reach(COMPLETED, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
     Campaign::new(this_test!()).seeds(200).firing(&["reorder"]).run(|trial| {
@@ -284,12 +284,12 @@ fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
             .with_hub(Reorder::new(DELAYS))
             .with_monitor(Carried::new(roles.rules()))
             .with_premise();
-        sim.must_reach(COMPLETED, roles.patience(), |sim| roles.is_done_in(sim));
+        sim.must_reach(COMPLETED, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
     let reorder = Campaign::new(this_test!()).seeds(200).explore(|trial| {
         let mut sim = trial.sim(&roles.cluster()).with_hub(Reorder::new(DELAYS)).with_monitor(roles.rules());
-        sim.run_for(roles.patience());
+        sim.run_for(roles.liveness_timeout());
         sim
     });
     let broken = reorder.by_rule();
@@ -311,7 +311,7 @@ fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
 fn part_d_snapshots_add_up_on_channels_put_in_order_in_any_weather_that_loses_nothing() {
     Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::IN_CHANNEL, situation::CONCURRENT])
+        .reaching(&[coverage_goal::IN_CHANNEL, coverage_goal::CONCURRENT])
         .firing(&["duplicate", "reorder", "partition", "late", "replay", "pause"])
         .run(|trial| {
             let mut random = Random::new(trial.seed, Purpose::Swarm);
@@ -332,7 +332,7 @@ fn part_d_snapshots_add_up_on_channels_put_in_order_in_any_weather_that_loses_no
             sim.run_for(length);
             let all: Vec<NodeId> = (0..roles.branches).map(NodeId).collect();
             sim.stop_faults(&all, NetworkConditions::default().hub());
-            let timeout = roles.patience() + Duration::from_secs(600);
+            let timeout = roles.liveness_timeout() + Duration::from_secs(600);
             sim.must_reach(COMPLETED, timeout, |sim| roles.is_done_in(sim));
             sim
         });
@@ -380,7 +380,7 @@ fn part_d_work_on_its_way_is_work() {
 fn part_d_claims_termination_in_the_end_and_never_falsely() {
     Campaign::new(this_test!())
         .seeds(2_000)
-        .reaching(&[situation::ONLY_CHANNELS, situation::TOO_EARLY, situation::NEVER_WAS])
+        .reaching(&[coverage_goal::ONLY_CHANNELS, coverage_goal::TOO_EARLY, coverage_goal::NEVER_WAS])
         .firing(&["pause", "clock"])
         .run(|trial| TestCase::<DiffusingRoles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }

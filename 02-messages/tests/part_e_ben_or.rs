@@ -4,7 +4,7 @@ mod assertions;
 mod two_sided;
 
 use assertions::{addressed, expect_verified, expect_with, list, process_name, require};
-use messages::ben_or::rules::{COUNTED, TERMINATION, situation};
+use messages::ben_or::rules::{COUNTED, TERMINATION, coverage_goal};
 use messages::ben_or::standstill::{PROGRESS, Standstill};
 use messages::ben_or::{BenOr, Bit, Coin, Message, Output, Roles};
 use simnet::checked::Question;
@@ -371,10 +371,15 @@ fn part_e_decides_with_probability_1() {
         let test_case = TestCase::fault_free(roles.clone());
         Campaign::new(this_test!())
             .seeds(2_000)
-            .reaching(&[situation::FLIPPED, situation::ADOPTED, situation::THIRD_ROUND, situation::SPLIT])
+            .reaching(&[
+                coverage_goal::FLIPPED,
+                coverage_goal::ADOPTED,
+                coverage_goal::THIRD_ROUND,
+                coverage_goal::SPLIT,
+            ])
             .run(|trial| {
                 let mut sim = test_case.begin(trial);
-                sim.must_reach(TERMINATION, roles.patience(), |sim| decided(sim) == values.len());
+                sim.must_reach(TERMINATION, roles.liveness_timeout(), |sim| decided(sim) == values.len());
                 let rounds = sim.outputs().iter().map(|timed| timed.output.round).max().unwrap_or(0);
                 if rounds > MAX_ROUNDS {
                     let rule = "without faults, all processes decide within a few rounds";
@@ -395,12 +400,12 @@ fn part_e_all_that_are_up_decide_the_same_bit() {
     Campaign::new(this_test!())
         .seeds(4_000)
         .reaching(&[
-            situation::FLIPPED,
-            situation::ADOPTED,
-            situation::NOT_TOGETHER,
-            situation::AHEAD,
-            situation::BEHIND,
-            situation::THIRD_ROUND,
+            coverage_goal::FLIPPED,
+            coverage_goal::ADOPTED,
+            coverage_goal::NOT_TOGETHER,
+            coverage_goal::AHEAD,
+            coverage_goal::BEHIND,
+            coverage_goal::THIRD_ROUND,
         ])
         .firing(&["crash", "crash_amid", "duplicate", "late", "partition", "pause", "slow", "replay"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
@@ -446,11 +451,13 @@ fn part_e_without_a_coin_some_weather_prevents_a_decision_for_ever() {
 #[test]
 fn part_e_with_a_coin_the_same_weather_does_not() {
     let test_case = standstill(Coin::Fair);
-    Campaign::new(this_test!()).seeds(500).firing(&["slow"]).reaching(&[situation::FLIPPED]).run(|trial| {
-        let mut sim = test_case.begin(trial);
-        sim.must_reach(TERMINATION, ms(500), |sim| decided(sim) == 3);
-        sim
-    });
+    Campaign::new(this_test!()).seeds(500).firing(&["slow"]).reaching(&[coverage_goal::FLIPPED]).run(
+        |trial| {
+            let mut sim = test_case.begin(trial);
+            sim.must_reach(TERMINATION, ms(500), |sim| decided(sim) == 3);
+            sim
+        },
+    );
 }
 
 /// With a deterministic coin, the model checker finds a schedule in which a round changes nothing. Such a

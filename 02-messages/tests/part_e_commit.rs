@@ -7,7 +7,7 @@ use messages::commit::blocking::{Blocking, NONBLOCKING};
 use messages::commit::coordinator::Coordinator;
 use messages::commit::message::{Entry, Message, Pace, Timer};
 use messages::commit::participant::Participant;
-use messages::commit::rules::{IN_DOUBT, NONTRIVIAL, PROGRESS, situation};
+use messages::commit::rules::{IN_DOUBT, NONTRIVIAL, PROGRESS, coverage_goal};
 use messages::commit::setup::COORDINATOR;
 use messages::commit::{Decision, Node, Output, Roles, Vote};
 use simnet::checked::Question;
@@ -619,7 +619,7 @@ fn part_e_a_participant_remembers_its_vote() {
 fn part_e_commits_with_four_messages_a_participant() {
     for count in [1, 2, 3, 7] {
         let roles = Roles::voting(&vec![Vote::Yes; count]);
-        Campaign::new(this_test!()).seeds(100).reaching(&[situation::COMMITTED]).run(|trial| {
+        Campaign::new(this_test!()).seeds(100).reaching(&[coverage_goal::COMMITTED]).run(|trial| {
             let test_case = TestCase::fault_free(roles.clone());
             let mut sim = test_case.begin(trial);
             // The last participant decides after 3 message delays of at most 10 ms each.
@@ -650,13 +650,13 @@ fn part_e_keeps_its_conditions_through_crashes() {
     Campaign::new(this_test!())
         .seeds(4_000)
         .reaching(&[
-            situation::COMMITTED,
-            situation::YES_IN_VAIN,
-            situation::ABORTED_ALONE,
-            situation::RESTART_IN_DOUBT,
-            situation::PRESUMED_ABORT,
-            situation::COMMITTED_RESTART,
-            situation::TOLD_BY_PEER,
+            coverage_goal::COMMITTED,
+            coverage_goal::YES_IN_VAIN,
+            coverage_goal::ABORTED_ALONE,
+            coverage_goal::RESTART_IN_DOUBT,
+            coverage_goal::PRESUMED_ABORT,
+            coverage_goal::COMMITTED_RESTART,
+            coverage_goal::TOLD_BY_PEER,
         ])
         .firing(&[
             "crash",
@@ -675,7 +675,11 @@ fn part_e_keeps_its_conditions_through_crashes() {
 fn part_e_all_decide_once_all_have_recovered() {
     Campaign::new(this_test!())
         .seeds(4_000)
-        .reaching(&[situation::LATE_YES, situation::RESTART_IN_DOUBT, situation::COMMITTED_RESTART])
+        .reaching(&[
+            coverage_goal::LATE_YES,
+            coverage_goal::RESTART_IN_DOUBT,
+            coverage_goal::COMMITTED_RESTART,
+        ])
         .firing(&["crash", "crash_amid", "pause", "replay", "deaf"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }
@@ -699,7 +703,7 @@ fn part_e_says_nothing_that_a_crash_can_take_back() {
     Campaign::new(this_test!())
         .seeds(500)
         .firing(&["crash_amid", "disk_unsynced_lost"])
-        .reaching(&[situation::RESTART_IN_DOUBT, situation::PRESUMED_ABORT])
+        .reaching(&[coverage_goal::RESTART_IN_DOUBT, coverage_goal::PRESUMED_ABORT])
         .run(|trial| test_case.check_safety(trial));
 }
 
@@ -814,7 +818,7 @@ fn part_e_participants_end_it_among_themselves_when_one_knows() {
     Campaign::new(this_test!())
         .seeds(100)
         .firing(&["filter", "crash"])
-        .reaching(&[situation::TOLD_BY_PEER])
+        .reaching(&[coverage_goal::TOLD_BY_PEER])
         .run(|trial| {
             let mut sim = test_case.begin(trial);
             let rule = "a participant in doubt decides if another running participant knows the decision";

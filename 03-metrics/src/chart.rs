@@ -12,7 +12,6 @@ use crate::query::{Figures, Groups, Sample, downsample};
 use simnet_chart::{Axis, Chart, Line, MAX_MAGNITUDE, Point, abbreviate};
 use thiserror::Error;
 
-pub use crate::deprecated::chart::*;
 pub use simnet_chart::MAX_LINES;
 
 /// The maximum number of points plotted for one line.

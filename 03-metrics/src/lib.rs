@@ -42,7 +42,6 @@ pub mod chart;
 pub mod clock;
 #[doc(hidden)]
 pub mod decimal;
-mod deprecated;
 pub mod drain;
 pub mod file;
 pub mod histogram;

@@ -14,8 +14,6 @@ use std::sync::{Arc, Mutex, OnceLock, RwLock};
 use std::time::{Duration, Instant};
 use thiserror::Error;
 
-pub use crate::deprecated::recorder::*;
-
 /// The maximum number of meters (counters, gauges and latency meters) per recorder.
 pub const MAX_METERS: usize = 256;
 

@@ -668,13 +668,6 @@ fn unreachable_time_server_error_names_the_clock_flag() {
 }
 
 #[test]
-fn flag_aliases_are_accepted() {
-    let aliases = ["--patience", "20s", "--request", "20s", "--pause", "1s"];
-    let (output, status, _) = sent(b"m f=1 1790000000000000000\n", &aliases);
-    assert_eq!(status, 0, "{output:?}");
-}
-
-#[test]
 fn report_skips_malformed_and_torn_lines() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("run.lp").display().to_string();

@@ -11,7 +11,6 @@
 
 use simnet::local::zmtp::{MORE, Part, Reader};
 
-pub use crate::deprecated::gate::*;
 pub use simnet::local::zmtp::{Head, ZmtpError as GateError};
 
 /// The maximum length of a subscription (a message prefix), in bytes.

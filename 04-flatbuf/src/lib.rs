@@ -39,7 +39,6 @@
 // replace a function that its unsafe blocks call.
 
 pub mod anatomy;
-mod deprecated;
 #[forbid(unsafe_code)]
 pub mod evolution;
 #[forbid(unsafe_code)]
@@ -61,8 +60,10 @@ pub mod topic;
 #[forbid(unsafe_code)]
 pub mod wire;
 
+/// A student's `gate.rs` from the last release imports this module, and would otherwise be graded as unsolved.
+mod deprecated {
+    pub mod gate {}
+}
+
 // This dependency only selects features, and Cargo would otherwise report it as unused.
 use workspace_hack as _;
-
-#[allow(deprecated, reason = "this line defines the deprecated path")]
-pub use deprecated::door;

@@ -486,24 +486,6 @@ fn maximum_size_limit_does_not_overflow() {
 }
 
 #[test]
-fn hidden_flag_aliases_are_accepted() {
-    let buffer = concat!(env!("CARGO_MANIFEST_DIR"), "/buffers/topic-data.bin");
-    for command in ["show", "read"] {
-        let (output, status) = program::start(&[command, buffer, "--longest", "80"]).finish();
-        expect_status("--longest is an alias of --max-bytes", 0, status, &output);
-    }
-    let mut publisher =
-        program::start(&["publish", "-p", "0", "-i", "3", "--subscribers", "1", "--patience", "30s"]);
-    let line = publisher.wait_for("listening on ");
-    let endpoint =
-        line.split(' ').find(|word| word.starts_with("tcp://")).expect("the line contains the address");
-    let (output, status) =
-        program::start(&["subscribe", endpoint, "--patience", "30s", "--longest", "80"]).finish();
-    expect_status("--patience is an alias of --timeout", 0, status, &output);
-    expect_success(publisher);
-}
-
-#[test]
 fn size_prefixed_buffer_is_read_and_shown() {
     const SEQ_NO_SLOT: u16 = 4;
     const TS_SLOT: u16 = 6;

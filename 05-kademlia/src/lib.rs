@@ -25,7 +25,6 @@ pub mod answer;
 pub mod bucket;
 pub mod client;
 pub mod contact;
-mod deprecated;
 pub mod disk;
 pub mod front;
 pub mod id;
@@ -50,8 +49,6 @@ pub mod wire;
 use workspace_hack as _;
 
 pub use contact::{Address, Contact};
-#[doc(hidden)]
-pub use front::{crawl, dht, discovery, gateway};
 pub use id::Id;
 pub use message::Message;
 pub use node::Node;

@@ -5,7 +5,7 @@ mod network;
 use kademlia::bucket::Bucket;
 use kademlia::lookup::Standing;
 use kademlia::message::Timer;
-use kademlia::rules::situation;
+use kademlia::rules::coverage_goal;
 use kademlia::setup::Roles;
 use kademlia::values::{Kept, MOST, Values};
 use kademlia::{Address, Contact, Id, Message, Node, Settings, Value};
@@ -1034,7 +1034,7 @@ fn part_e_finds_every_living_value_after_any_storm() {
             "a lookup discovers nodes beyond the first hop",
             "a node crashes",
         ])
-        .reaching_often(min_old_copies, &[situation::OLD_COPY])
+        .reaching_often(min_old_copies, &[coverage_goal::OLD_COPY])
         .firing(&["crash", "disk_wiped", "partition", "isolate", "drop", "duplicate", "pause", "clock"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }

@@ -32,7 +32,6 @@ compile_error!(
 
 pub mod acl;
 pub mod client;
-mod deprecated;
 pub mod error;
 pub mod front;
 mod labels;
@@ -56,12 +55,6 @@ pub mod znode;
 use workspace_hack as _;
 
 pub use message::Message;
-
-// Aliases that keep existing programs and submissions compiling.
-#[doc(hidden)]
-pub use front::{commands as programs, gateway, inspect, jute, remote, serve, shell, traffic, wire};
-#[doc(hidden)]
-pub use {workload as program, znode as nodes};
 
 /// Simulates one run with random faults (a storm) for the trial's seed, followed by a fault-free phase.
 /// Instantiating the simulator here means that it is compiled once, rather than separately for the program

@@ -4,9 +4,6 @@ use crate::acl::{Acl, Identity};
 use crate::error::Error;
 use serde::{Deserialize, Serialize};
 
-#[allow(deprecated)]
-pub use crate::deprecated::request::*;
-
 /// A session's id. It is the zxid of the transaction that opened the session, so it is never reused. 0 means
 /// no session.
 pub type SessionId = u64;

@@ -21,9 +21,7 @@ const LOCK: &str = "/lock";
 const SMALL_TREE: usize = 64;
 
 /// The coverage goals: situations that at least one seed of a randomized test must reach.
-pub mod situation {
-    #[allow(deprecated)]
-    pub use crate::deprecated::situation::*;
+pub mod coverage_goal {
 
     /// A server restarted, and recovered every transaction that it had acknowledged.
     pub const SERVER_RESTART: &str = "a server recovered its tree after a crash";
@@ -232,7 +230,7 @@ impl Rules {
 
         let counts = watchers.entry(link).or_default();
         if counts.has_fired {
-            coverage.reach(situation::WATCHED_AGAIN);
+            coverage.reach(coverage_goal::WATCHED_AGAIN);
         }
         counts
     }
@@ -321,7 +319,7 @@ impl Rules {
             }
             Output::Expired => {
                 self.holders.remove(&node);
-                coverage.reach(situation::EXPIRED);
+                coverage.reach(coverage_goal::EXPIRED);
             }
             Output::Stored { token } => {
                 if *token < self.stored {
@@ -344,7 +342,7 @@ impl Rules {
                         "it was rejected",
                     );
                 }
-                coverage.reach(situation::FENCED);
+                coverage.reach(coverage_goal::FENCED);
             }
             Output::Took(item) => {
                 let owner = *self.taken.entry(item.clone()).or_insert(node);
@@ -437,7 +435,7 @@ impl Monitor<Node> for Rules {
             MonitorEvent::Sent { from, message: Message::Open { connection, handshake, .. }, .. }
                 if handshake.session != 0 =>
             {
-                coverage.reach(situation::RECONNECTED);
+                coverage.reach(coverage_goal::RECONNECTED);
                 if let Some(server) = server_of(nodes)
                     && server.tree().sessions().contains_key(&handshake.session)
                 {
@@ -447,7 +445,7 @@ impl Monitor<Node> for Rules {
             MonitorEvent::Sent { to, message: Message::Opened { connection, granted }, .. } => {
                 let was_open = self.reconnecting.remove(&Link { node: *to, connection: *connection });
                 if was_open && granted.is_none() {
-                    coverage.reach(situation::EXPIRED_WHILE_RECONNECTING);
+                    coverage.reach(coverage_goal::EXPIRED_WHILE_RECONNECTING);
                 }
             }
             MonitorEvent::Delivered { from, message: Message::Ask { connection, request, .. }, .. } => {
@@ -474,7 +472,7 @@ impl Monitor<Node> for Rules {
             MonitorEvent::Restarted { node } => {
                 if let Some(Node::Server(server)) = nodes.process(*node) {
                     self.check_recovery(server)?;
-                    coverage.reach(situation::SERVER_RESTART);
+                    coverage.reach(coverage_goal::SERVER_RESTART);
                 }
             }
             _ => {}

@@ -271,13 +271,13 @@ impl Setup for Roles {
     }
 
     /// Returns the default network conditions, in which connections are reliable and FIFO, like TCP.
-    fn weather() -> NetworkConditions {
+    fn default_network() -> NetworkConditions {
         reliable_fifo()
     }
 
     /// Makes links FIFO, and removes the faults that deliver a message twice, which TCP never does. A copy of a
     /// client's handshake would reopen a connection that the server has closed, or has lost in a restart.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         storm.weather.fifo = true;
         storm.weather.duplication = Chance::NEVER;
         storm.plan.faults.retain(|scheduled| !matches!(scheduled.fault, Fault::Replay { .. }));
@@ -285,7 +285,7 @@ impl Setup for Roles {
 
     /// Returns how long the clients may take to finish once faults stop. It allows 40 session timeouts, so
     /// that the sessions of crashed clients can expire.
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         Duration::from(self.timeout) * 40 + Duration::from_secs(2)
     }
 

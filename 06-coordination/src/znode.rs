@@ -6,9 +6,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-#[allow(deprecated)]
-pub use crate::deprecated::znode::*;
-
 /// Determines when a znode is deleted automatically. A client can always delete it earlier.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Lifetime {

@@ -7,7 +7,7 @@ use coordination::acl;
 use coordination::error::Error;
 use coordination::message::Handshake;
 use coordination::request::{Change, EventType, Kind, Operation, Request, Response};
-use coordination::rules::situation;
+use coordination::rules::coverage_goal;
 use coordination::server::Settings;
 use coordination::setup::Roles;
 use coordination::zk::creation;
@@ -637,7 +637,7 @@ fn part_b_server_keeps_what_it_has_told() {
     // `reaching` demands that each of these coverage goals is reached under at least one seed.
     Campaign::new(this_test!())
         .seeds(500)
-        .reaching(&[situation::SERVER_RESTART, situation::RECONNECTED])
+        .reaching(&[coverage_goal::SERVER_RESTART, coverage_goal::RECONNECTED])
         .run(|trial| {
             // The seed determines the storm: the network conditions and faults of this run.
             let mut random = Random::new(trial.seed, simnet::random::Purpose::Swarm);

@@ -17,7 +17,7 @@ use coordination::node::Output;
 use coordination::recipes::barrier::enter;
 use coordination::recipes::lock::{Access, Lock, lock, take_a_number};
 use coordination::request::{Event, Kind, Operation, Request, Response};
-use coordination::rules::situation;
+use coordination::rules::coverage_goal;
 use coordination::setup::Roles;
 use coordination::store::Store;
 use coordination::zk::{Step, Stop, Zk};
@@ -378,19 +378,21 @@ fn part_d_paused_holder_does_no_harm() {
     const PAUSE_EVERY_MS: u64 = 500;
 
     // Under at least one seed, a session must expire, and the store must refuse a late write (`FENCED`).
-    Campaign::new(this_test!()).seeds(200).reaching(&[situation::EXPIRED, situation::FENCED]).run(|trial| {
-        // Start without faults, so that the pauses are the only ones.
-        let mut case = TestCase::fault_free(Roles { writers: 3, rounds: 15, ..Roles::none() });
-        for (turn, node) in ["w1", "w2", "w3"].into_iter().enumerate() {
-            let at = Duration::from_millis(FIRST_PAUSE_AT_MS + PAUSE_EVERY_MS * turn as u64);
-            let pause = Fault::Pause { node: node.into() };
-            case.storm.plan = case.storm.plan.during(at, Duration::from_millis(PAUSE_MS), pause);
-        }
+    Campaign::new(this_test!()).seeds(200).reaching(&[coverage_goal::EXPIRED, coverage_goal::FENCED]).run(
+        |trial| {
+            // Start without faults, so that the pauses are the only ones.
+            let mut case = TestCase::fault_free(Roles { writers: 3, rounds: 15, ..Roles::none() });
+            for (turn, node) in ["w1", "w2", "w3"].into_iter().enumerate() {
+                let at = Duration::from_millis(FIRST_PAUSE_AT_MS + PAUSE_EVERY_MS * turn as u64);
+                let pause = Fault::Pause { node: node.into() };
+                case.storm.plan = case.storm.plan.during(at, Duration::from_millis(PAUSE_MS), pause);
+            }
 
-        let mut sim = case.begin(trial);
-        case.run(&mut sim);
-        sim
-    });
+            let mut sim = case.begin(trial);
+            case.run(&mut sim);
+            sim
+        },
+    );
 }
 
 /// The client `me` enters a barrier of size 3, at which different numbers of members have already registered.
@@ -527,8 +529,10 @@ fn part_d_races_of_the_first_barrier_are_gone() {
 #[test]
 fn part_d_lock_and_barrier_survive_any_storm() {
     // `reaching` demands that each of these coverage goals is reached under at least one seed.
-    Campaign::new(this_test!()).seeds(1_000).reaching(&[situation::EXPIRED, situation::SERVER_RESTART]).run(
-        |trial| {
+    Campaign::new(this_test!())
+        .seeds(1_000)
+        .reaching(&[coverage_goal::EXPIRED, coverage_goal::SERVER_RESTART])
+        .run(|trial| {
             // The seed determines the storm: the network conditions and faults of this run.
             let mut random = Random::new(trial.seed, simnet::random::Purpose::Swarm);
             let roles = match trial.seed % 2 {
@@ -540,6 +544,5 @@ fn part_d_lock_and_barrier_survive_any_storm() {
             let storm_length = Duration::from_millis(300);
 
             TestCase::in_a_storm_of(&swarm, roles, storm_length, &mut random).check_safety(trial)
-        },
-    );
+        });
 }

@@ -15,7 +15,7 @@ use coordination::error::Error;
 use coordination::node::Output;
 use coordination::recipes::{barrier, group, queue};
 use coordination::request::{Kind, Operation};
-use coordination::rules::situation;
+use coordination::rules::coverage_goal;
 use coordination::setup::Roles;
 use coordination::zk::{Stop, creation};
 use coordination::znode::Lifetime;
@@ -349,7 +349,10 @@ fn part_e_every_recipe_ends_after_any_storm() {
 
     Campaign::new(this_test!())
         .seeds(2_000)
-        .reaching(&[situation::EXPIRED, situation::SERVER_RESTART, situation::RECONNECTED])
-        .reaching_often(MIN_OCCURRENCES, &[situation::EXPIRED_WHILE_RECONNECTING, situation::WATCHED_AGAIN])
+        .reaching(&[coverage_goal::EXPIRED, coverage_goal::SERVER_RESTART, coverage_goal::RECONNECTED])
+        .reaching_often(
+            MIN_OCCURRENCES,
+            &[coverage_goal::EXPIRED_WHILE_RECONNECTING, coverage_goal::WATCHED_AGAIN],
+        )
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }

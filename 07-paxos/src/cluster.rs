@@ -3,8 +3,6 @@
 use crate::acceptor::Acceptor;
 use crate::ballot::Value;
 use crate::client::Client;
-#[allow(deprecated)]
-pub use crate::deprecated::message::*;
 use crate::learner::Learner;
 pub use crate::message::Timeouts;
 use crate::node::Node;

@@ -46,7 +46,6 @@ pub mod acceptor;
 pub mod ballot;
 pub mod client;
 pub mod cluster;
-mod deprecated;
 pub mod learner;
 pub mod message;
 pub mod node;
@@ -61,8 +60,6 @@ use workspace_hack as _;
 
 pub use ballot::{Ballot, Proposal, Value};
 pub use cluster::Roles;
-#[allow(deprecated)]
-pub use deprecated::{invariants, message::Pace, scene};
 pub use message::{Message, Output, Timeouts, Timer};
 pub use node::{Node, View};
 

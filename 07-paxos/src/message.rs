@@ -5,9 +5,6 @@ use serde::{Deserialize, Serialize};
 use simnet::checked::Rename;
 use std::time::Duration;
 
-#[allow(deprecated)]
-pub use crate::deprecated::message::*;
-
 /// The messages of single-decree Paxos, in the order in which they are normally sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Rename, Serialize, Deserialize)]
 pub enum Message {

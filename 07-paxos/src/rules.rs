@@ -34,7 +34,7 @@ pub const MEMORY: &str =
     "(9) an acceptor remembers and reports its highest accepted proposal, even after a crash";
 
 /// Coverage goals: situations that a test over many seeds can require at least one seed to reach.
-pub mod situation {
+pub mod coverage_goal {
     /// A proposer proposes a value that was reported in phase 1.
     pub const ADOPTED: &str = "a proposer adopts a previously accepted value";
     /// Phase 1 reports several proposals with different values.
@@ -237,10 +237,10 @@ impl Invariants {
 
         let found: BTreeSet<&Value> = reports.values().flatten().map(|report| &report.value).collect();
         if found.contains(&proposal.value) {
-            coverage.reach(situation::ADOPTED);
+            coverage.reach(coverage_goal::ADOPTED);
         }
         if found.len() > 1 {
-            coverage.reach(situation::CONFLICT);
+            coverage.reach(coverage_goal::CONFLICT);
         }
 
         self.proposed.insert(proposal.ballot, proposal.value.clone());
@@ -320,7 +320,7 @@ impl Invariants {
         }
         let is_new_ballot = ballots.insert(proposal.ballot);
         if is_new_ballot {
-            coverage.reach(situation::CHOSEN_AGAIN);
+            coverage.reach(coverage_goal::CHOSEN_AGAIN);
         }
         Ok(())
     }
@@ -394,9 +394,9 @@ impl Invariants {
             Message::Accepted(proposal) => self.accepted(from, proposal, name, coverage)?,
             Message::Nack { ballot, .. } => {
                 if self.proposed.contains_key(ballot) {
-                    coverage.reach(situation::ACCEPT_REFUSED);
+                    coverage.reach(coverage_goal::ACCEPT_REFUSED);
                 } else {
-                    coverage.reach(situation::PREPARE_REFUSED);
+                    coverage.reach(coverage_goal::PREPARE_REFUSED);
                 }
             }
             // The sender of a Chosen claims to have learned the value.
@@ -420,7 +420,7 @@ impl Invariants {
                 if let Some(View::Proposer { ballot: Some(current), .. }) = view
                     && current > *ballot
                 {
-                    coverage.reach(situation::LATE_PROMISE);
+                    coverage.reach(coverage_goal::LATE_PROMISE);
                 }
                 // Record the promise only while its ballot is in phase 1. Promises are used to check the
                 // ballot's value, so later ones do not matter.
@@ -430,7 +430,7 @@ impl Invariants {
                 }
             }
             Message::Chosen { .. } if view == Some(View::Learner { learned: None }) => {
-                coverage.reach(situation::TOLD);
+                coverage.reach(coverage_goal::TOLD);
             }
             _ => {}
         }
@@ -494,13 +494,13 @@ impl Monitor<Node> for Invariants {
             }
             MonitorEvent::Restarted { node } => {
                 if let Some(commitment) = self.commitments.get(&node) {
-                    coverage.reach(situation::ACCEPTOR_RESTART);
+                    coverage.reach(coverage_goal::ACCEPTOR_RESTART);
                     if commitment.accepted.is_some() {
-                        coverage.reach(situation::ACCEPTOR_RESTART_ACCEPTED);
+                        coverage.reach(coverage_goal::ACCEPTOR_RESTART_ACCEPTED);
                     }
                 }
                 if self.highest.contains_key(&node) {
-                    coverage.reach(situation::PROPOSER_RESTART);
+                    coverage.reach(coverage_goal::PROPOSER_RESTART);
                 }
                 self.check_state(node, nodes, true)
             }

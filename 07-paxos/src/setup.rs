@@ -15,9 +15,6 @@ use simnet::trace::Name;
 use simnet::{Cluster, Judgement, NodeId, Observe, Random, RandomSource, Sim, Swarm};
 use std::time::Duration;
 
-#[allow(deprecated)]
-pub use crate::deprecated::setup::*;
-
 /// The invariant on the clients' history, which is checked at the end of a run.
 pub const HISTORY: &str = "(10) all clients receive the same decision, and their history is linearizable";
 /// The liveness property, which must be reached in the fault-free phase.
@@ -151,7 +148,7 @@ impl Setup for Roles {
     }
 
     /// Returns the liveness deadline, which allows for 20 rounds of every timeout and of the longest backoff.
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         let timeouts = self.timeouts();
         // Runs without polling set `ask` to an hour, which must not extend the deadline.
         let ask = timeouts.ask.min(Duration::from_secs(1));

@@ -5,7 +5,7 @@ mod formatting;
 use formatting::describe;
 use paxos::learner::Learner;
 use paxos::proposer::Proposer;
-use paxos::rules::situation;
+use paxos::rules::coverage_goal;
 use paxos::setup::{self, Storms};
 use paxos::{Ballot, Message, Node, Output, Proposal, Timeouts, Timer, Value};
 use simnet::solo::Sent;
@@ -371,12 +371,12 @@ fn part_c_keeps_all_invariants_in_any_weather() {
         .seeds(4_000)
         // At least one run must reach each of these coverage goals.
         .reaching(&[
-            situation::ADOPTED,  // A proposer proposes a value that a promise reported.
-            situation::CONFLICT, // The promises for one ballot report different values.
-            situation::PREPARE_REFUSED,
-            situation::ACCEPT_REFUSED,
-            situation::CHOSEN_AGAIN, // A majority accepts the chosen value in a second ballot.
-            situation::LATE_PROMISE, // A Promise arrives after its proposer has started a higher ballot.
+            coverage_goal::ADOPTED,  // A proposer proposes a value that a promise reported.
+            coverage_goal::CONFLICT, // The promises for one ballot report different values.
+            coverage_goal::PREPARE_REFUSED,
+            coverage_goal::ACCEPT_REFUSED,
+            coverage_goal::CHOSEN_AGAIN, // A majority accepts the chosen value in a second ballot.
+            coverage_goal::LATE_PROMISE, // A Promise arrives after its proposer has started a higher ballot.
         ])
         // Each of these faults must take effect in at least one run.
         .firing(&[

@@ -5,7 +5,7 @@ mod formatting;
 use formatting::describe;
 use paxos::acceptor::Acceptor;
 use paxos::proposer::Proposer;
-use paxos::rules::situation;
+use paxos::rules::coverage_goal;
 use paxos::setup::{self, Storms};
 use paxos::{Ballot, Message, Node, Proposal, Roles, Timeouts, Value, View};
 use simnet::fault::Fault;
@@ -337,7 +337,7 @@ fn part_d_says_nothing_that_a_crash_can_take_back() {
     Campaign::new(this_test!())
         .seeds(500)
         .firing(&["crash_amid", "disk_unsynced_lost"])
-        .reaching(&[situation::ACCEPTOR_RESTART, situation::PROPOSER_RESTART])
+        .reaching(&[coverage_goal::ACCEPTOR_RESTART, coverage_goal::PROPOSER_RESTART])
         .run(|trial| test_case.check_safety(trial));
 }
 
@@ -349,11 +349,11 @@ fn part_d_keeps_all_invariants_through_crashes() {
         .seeds(4_000)
         // At least one run must reach each of these coverage goals, which `src/rules.rs` describes.
         .reaching(&[
-            situation::ACCEPTOR_RESTART,
-            situation::ACCEPTOR_RESTART_ACCEPTED,
-            situation::PROPOSER_RESTART,
-            situation::ADOPTED,
-            situation::CHOSEN_AGAIN,
+            coverage_goal::ACCEPTOR_RESTART,
+            coverage_goal::ACCEPTOR_RESTART_ACCEPTED,
+            coverage_goal::PROPOSER_RESTART,
+            coverage_goal::ADOPTED,
+            coverage_goal::CHOSEN_AGAIN,
         ])
         // Each of these faults must take effect in at least one run.
         .firing(&[

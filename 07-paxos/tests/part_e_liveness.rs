@@ -5,7 +5,7 @@ mod formatting;
 use formatting::describe;
 use paxos::learner::Learner;
 use paxos::proposer::Proposer;
-use paxos::rules::situation;
+use paxos::rules::coverage_goal;
 use paxos::setup::{self, LIVENESS};
 use paxos::{Ballot, Message, Node, Proposal, Roles, Timeouts, Timer, Value};
 use simnet::fault::{Fault, Plan};
@@ -449,13 +449,15 @@ fn part_e_a_learner_that_missed_everything_catches_up() {
         Plan::new().during(ms(0), Duration::from_secs(2), Fault::Isolate { node: "l2".into() });
     let waiting = test_case.setup.learners();
 
-    // In at least one run, a learner must learn the value from a proposer's Chosen (`situation::TOLD`).
-    Campaign::new(this_test!()).seeds(50).firing(&["isolate"]).reaching(&[situation::TOLD]).run(|trial| {
-        let mut sim = test_case.begin(trial);
-        let rule = "an isolated learner learns the chosen value once it is reconnected";
-        sim.must_reach(rule, Duration::from_secs(4), |sim| setup::all_know(sim, &waiting));
-        sim
-    });
+    // In at least one run, a learner must learn the value from a proposer's Chosen (`coverage_goal::TOLD`).
+    Campaign::new(this_test!()).seeds(50).firing(&["isolate"]).reaching(&[coverage_goal::TOLD]).run(
+        |trial| {
+            let mut sim = test_case.begin(trial);
+            let rule = "an isolated learner learns the chosen value once it is reconnected";
+            sim.must_reach(rule, Duration::from_secs(4), |sim| setup::all_know(sim, &waiting));
+            sim
+        },
+    );
 
     check_polling();
 }
@@ -505,7 +507,7 @@ fn part_e_decides_after_any_storm() {
         .seeds(4_000)
         // In at least one run each, a learner learns the value by asking, a proposer adopts a reported value,
         // and an acceptor restarts after a vote.
-        .reaching(&[situation::TOLD, situation::ADOPTED, situation::ACCEPTOR_RESTART_ACCEPTED])
+        .reaching(&[coverage_goal::TOLD, coverage_goal::ADOPTED, coverage_goal::ACCEPTOR_RESTART_ACCEPTED])
         // Each of these faults must take effect in at least one run. "replay" delivers old messages again.
         .firing(&["crash", "partition", "pause", "replay", "disk_bit_flipped", "disk_wiped"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));

@@ -172,7 +172,7 @@ impl Group {
 
         let (counter, transmitted) = watch::channel(Transmitted::default());
         let mut socket_tasks = JoinSet::new();
-        let opened = socket::open_in(&mut socket_tasks, role, interface, endpoint.group, NETWORK, counter);
+        let opened = socket::open(&mut socket_tasks, role, interface, endpoint.group, NETWORK, counter);
         let (gateway, requests, ignored_datagrams) =
             opened.with_context(|| format!("{endpoint} cannot be opened"))?;
 

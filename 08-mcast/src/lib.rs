@@ -46,7 +46,6 @@
 //!
 #![cfg_attr(all(doc, not(doctest)), doc = concat!("```\n", include_str!("../examples/group.rs"), "```"))]
 
-mod deprecated;
 pub mod endpoint;
 pub mod group;
 mod labels;

@@ -58,7 +58,7 @@ impl Links {
         let receivers: Vec<NodeId> = roles.receivers().collect();
 
         let mut case = TestCase::fault_free(roles);
-        case.length = Setup::patience(&case.setup);
+        case.length = Setup::liveness_timeout(&case.setup);
         let counted = Counter::default();
         let mut sim = case
             .begin(&Trial::new(0, false))

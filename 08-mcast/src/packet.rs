@@ -1,6 +1,5 @@
 //! The packets that sources and receivers exchange (RFC 3208, sections 8 and 13). Provided code.
 
-pub use crate::deprecated::packet::*;
 use crate::serial::Sqn;
 use crate::stream::Parts;
 use serde::de::Error as _;

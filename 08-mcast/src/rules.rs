@@ -32,7 +32,7 @@ pub const GIVES_UP: &str = "(8) a receiver sends at most 50 NAKs for a packet, a
 
 /// Coverage goals: rare states that at least one seed of a randomized test must reach, to show that the test
 /// exercises them.
-pub mod situation {
+pub mod coverage_goal {
     /// A retransmitted packet (RDATA) arrives at a receiver that is missing it.
     pub const REPAIRED: &str = "a repair closes a gap";
     /// The source confirms another receiver's retransmission request (NCF) while this receiver is still
@@ -130,16 +130,16 @@ impl Rules {
                 if *next == Sqn(0) {
                     deliveries.next = Some(0);
                 } else {
-                    coverage.reach(situation::LATE);
+                    coverage.reach(coverage_goal::LATE);
                 }
                 self.deliveries.insert((node, *tsi), deliveries);
             }
             Output::Lost { tsi, .. } => {
-                coverage.reach(situation::LOSS);
+                coverage.reach(coverage_goal::LOSS);
                 self.deliveries.entry((node, *tsi)).or_default().has_reported_loss = true;
             }
             Output::Delivered { tsi, message } => self.check_message(node, name, *tsi, message)?,
-            Output::Ended { .. } => coverage.reach(situation::END),
+            Output::Ended { .. } => coverage.reach(coverage_goal::END),
             Output::Published { .. } => {}
         }
         Ok(())
@@ -201,10 +201,10 @@ impl Rules {
         }
 
         if naks.count == 2 {
-            coverage.reach(situation::AGAIN);
+            coverage.reach(coverage_goal::AGAIN);
         }
         if naks.count == self.patience.tries {
-            coverage.reach(situation::LAST_TRY);
+            coverage.reach(coverage_goal::LAST_TRY);
         }
         Ok(())
     }
@@ -288,7 +288,7 @@ impl Rules {
             Packet::Ncf { sqns, .. } => {
                 for sqn in sqns {
                     if session.window.backs_off(*sqn) {
-                        coverage.reach(situation::SUPPRESSED);
+                        coverage.reach(coverage_goal::SUPPRESSED);
                     }
                     if session.window.lacks(*sqn) {
                         let naks = self.naks.entry((to, tsi, sqn.0)).or_default();
@@ -296,8 +296,12 @@ impl Rules {
                     }
                 }
             }
-            Packet::Rdata { sqn, .. } if session.window.lacks(*sqn) => coverage.reach(situation::REPAIRED),
-            Packet::Spm { lead, .. } if session.window.is_behind(*lead) => coverage.reach(situation::LAST),
+            Packet::Rdata { sqn, .. } if session.window.lacks(*sqn) => {
+                coverage.reach(coverage_goal::REPAIRED)
+            }
+            Packet::Spm { lead, .. } if session.window.is_behind(*lead) => {
+                coverage.reach(coverage_goal::LAST)
+            }
             _ => {}
         }
     }

@@ -290,13 +290,13 @@ impl Setup for Roles {
 
     /// Removes clock faults and process pauses from a generated fault plan, because the invariants compare
     /// the receivers' timeouts with the simulation's true time.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         storm.plan.faults.retain(|scheduled| !distorts_timeouts(&scheduled.fault));
     }
 
     /// Runs the phase with random faults for `length`. For 2% of the seeds, it also drops all retransmissions
     /// (RDATA) until every receiver has given up on its missing packets.
-    fn endure(&self, sim: &mut Sim<Node>, length: Duration) {
+    fn run_fault_phase(&self, sim: &mut Sim<Node>, length: Duration) {
         if !drops_all_repairs(sim) {
             sim.run_for(length);
             return;
@@ -321,7 +321,7 @@ impl Setup for Roles {
 
     /// Checks the liveness goal, then ends the sessions and checks that the receivers report that.
     fn recover(&self, sim: &mut Sim<Node>, done: &mut dyn FnMut(&Sim<Node>) -> bool) {
-        let within = Setup::patience(self);
+        let within = Setup::liveness_timeout(self);
         if drops_all_repairs(sim) {
             let is_reached = |sim: &Sim<Node>| done(sim) || self.all_packets_processed(sim);
             sim.must_reach_explained(GOAL_WITHOUT_REPAIRS, within, is_reached, &|sim, node| {
@@ -359,7 +359,7 @@ impl Setup for Roles {
 
     /// Returns the time limit for reaching the liveness goal. It covers the longest heartbeat interval, which
     /// a receiver may need to discover a source, and the time to send all messages at the rate limit.
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         let bytes = u64::from(self.messages) * u64::from(self.length + 100);
         Duration::from_secs(100)
             + Duration::from_secs(bytes / self.rate)

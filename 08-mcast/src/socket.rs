@@ -5,7 +5,6 @@
 //! group's address, and a source binds its interface's address, to which NAKs are sent. Two sources must not
 //! share that address and port, because each NAK would reach only one of them.
 
-pub use crate::deprecated::socket::*;
 use crate::packet::{Packet, Tsi};
 use crate::wire;
 use simnet::NodeId;
@@ -62,41 +61,14 @@ fn udp(address: SocketAddrV4) -> io::Result<Socket> {
 }
 
 /// Opens a node's sockets on the interface with the address `interface`. `network` is the node ID that
-/// represents the group.
+/// represents the group. The task that owns the receiving socket joins `tasks`, and `transmitted` is kept up to date.
 ///
 /// Returns the gateway (the adapter between the sockets and the node), a channel for the local program's
 /// `Publish` and `End` requests, and a counter of the datagrams that could not be decoded for this group.
 ///
 /// # Errors
 /// Fails if a socket cannot be created or bound, or cannot join the group.
-pub fn open(
-    role: Role,
-    interface: Ipv4Addr,
-    group: SocketAddrV4,
-    network: NodeId,
-) -> io::Result<(Gateway<Packet>, mpsc::Sender<Packet>, Arc<AtomicU64>)> {
-    open_counting(role, interface, group, network, watch::Sender::default())
-}
-
-/// Like [`open`], but also keeps `transmitted` up to date.
-///
-/// # Errors
-/// Fails like [`open`].
-pub fn open_counting(
-    role: Role,
-    interface: Ipv4Addr,
-    group: SocketAddrV4,
-    network: NodeId,
-    transmitted: watch::Sender<Transmitted>,
-) -> io::Result<(Gateway<Packet>, mpsc::Sender<Packet>, Arc<AtomicU64>)> {
-    let mut tasks = JoinSet::new();
-    let opened = open_in(&mut tasks, role, interface, group, network, transmitted);
-    tasks.detach_all();
-    opened
-}
-
-/// Like [`open_counting`], and adds the task that owns the receiving socket to `tasks`.
-pub(crate) fn open_in(
+pub(crate) fn open(
     tasks: &mut JoinSet<()>,
     role: Role,
     interface: Ipv4Addr,

@@ -4,7 +4,7 @@ use mcast::node::Output;
 use mcast::packet::MAX_NAK_SQNS;
 use mcast::receive_window::{Next, Patience, ReceiveWindow};
 use mcast::receiver::Receiver;
-use mcast::rules::{GIVES_UP, situation};
+use mcast::rules::{GIVES_UP, coverage_goal};
 use mcast::setup::Roles;
 use mcast::stream::Packer;
 use mcast::{Data, Node, Packet, Sqn, Timer, Tsi};
@@ -1575,14 +1575,14 @@ fn part_d_everybody_gets_everything_or_is_told_after_any_storm() {
         .seeds(1_500)
         // Each of these must happen in at least one run.
         .reaching(&[
-            situation::REPAIRED,   // A repair closes a gap.
-            situation::SUPPRESSED, // An NCF suppresses a NAK.
-            situation::LAST,       // An SPM reveals that the last packet is missing.
-            situation::LOSS,       // An unrecoverable loss is reported.
-            situation::LATE,       // A receiver joins late.
+            coverage_goal::REPAIRED,   // A repair closes a gap.
+            coverage_goal::SUPPRESSED, // An NCF suppresses a NAK.
+            coverage_goal::LAST,       // An SPM reveals that the last packet is missing.
+            coverage_goal::LOSS,       // An unrecoverable loss is reported.
+            coverage_goal::LATE,       // A receiver joins late.
         ])
         // Over all runs, each of these must happen at least 50 times: a receiver repeats a NAK, sends its
         // last allowed NAK for a packet, and reports the end of a session.
-        .reaching_often(50, &[situation::AGAIN, situation::LAST_TRY, situation::END])
+        .reaching_often(50, &[coverage_goal::AGAIN, coverage_goal::LAST_TRY, coverage_goal::END])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }

@@ -49,7 +49,6 @@
 pub mod checkpoint;
 pub mod client;
 pub mod client_table;
-mod deprecated;
 mod durable;
 pub mod first_start;
 pub mod front;
@@ -75,8 +74,6 @@ mod waiting;
 // This dependency only selects features, and Cargo would otherwise report it as unused.
 use workspace_hack as _;
 
-#[doc(hidden)]
-pub use front::gateway;
 pub use message::{Answer, ClientId, Message, Operation, Request};
 pub use node::{Node, Output, Timer};
 pub use replica::{Replica, Settings};

@@ -28,7 +28,7 @@ pub const PROMISE: &str =
     "(6) a replica that has joined a view never participates in an earlier one, even after a crash";
 
 /// Coverage goals: situations that a test over many seeds can require at least one seed to reach.
-pub mod situation {
+pub mod coverage_goal {
     /// A new primary sends `StartView`.
     pub const VIEW: &str = "a view change completes";
     /// A view change has to preserve operations that may have been committed.
@@ -145,10 +145,10 @@ impl Rules {
         }
 
         if before.recovering && replica.is_normal() {
-            coverage.reach(situation::RECOVERED);
+            coverage.reach(coverage_goal::RECOVERED);
         }
         if replica.first_epoch > before.view.epoch && replica.is_normal() && !replica.is_too_early(now.view) {
-            coverage.reach(situation::RETURNED);
+            coverage.reach(coverage_goal::RETURNED);
         }
 
         self.quorums.entry(now.view.epoch).or_insert_with(|| replica.configuration.quorum());
@@ -229,7 +229,7 @@ impl Rules {
             }
             Message::Prepare { view, op, requests, .. } => {
                 if requests.len() > 1 {
-                    coverage.reach(situation::BATCH);
+                    coverage.reach(coverage_goal::BATCH);
                 }
                 let first_op = op + 1 - requests.len() as u64;
                 for (op, request) in (first_op..).zip(requests) {
@@ -240,7 +240,7 @@ impl Rules {
                 self.record_view_start(*view, log, *commit, replicas, coverage);
                 self.check_view_start(name, *view, log)?;
             }
-            Message::EpochStarted { .. } => coverage.reach(situation::EPOCH),
+            Message::EpochStarted { .. } => coverage.reach(coverage_goal::EPOCH),
             _ => {}
         }
         Ok(())
@@ -296,11 +296,11 @@ impl Rules {
         mut replicas: impl Iterator<Item = &'a Replica<S>>,
         coverage: &mut Coverage,
     ) {
-        coverage.reach(situation::VIEW);
+        coverage.reach(coverage_goal::VIEW);
         if log.op_number() > commit {
-            coverage.reach(situation::TAIL);
+            coverage.reach(coverage_goal::TAIL);
             if log.ends_with_reconfiguration() {
-                coverage.reach(situation::INTERRUPTED);
+                coverage.reach(coverage_goal::INTERRUPTED);
             }
         }
 
@@ -310,10 +310,10 @@ impl Rules {
         }
         self.latest_started = view;
         if previous.number > 0 && !self.committed_in.contains_key(&previous) {
-            coverage.reach(situation::AGAIN_TAKEN);
+            coverage.reach(coverage_goal::AGAIN_TAKEN);
         }
         if replicas.any(|other| conflict(log, &other.log, other.commit)) {
-            coverage.reach(situation::RIVALS);
+            coverage.reach(coverage_goal::RIVALS);
         }
     }
 
@@ -400,27 +400,27 @@ impl Rules {
     ) {
         match message {
             Message::Request { request, .. } if self.executed.contains_key(&RequestId::of(request)) => {
-                coverage.reach(situation::AGAIN);
+                coverage.reach(coverage_goal::AGAIN);
             }
             Message::GetState { view, .. } if view.epoch < replica.view.epoch => {
                 let has_unconfirmed_commits = self.committed_before(replica.view) > replica.commit;
                 if replica.is_normal() && has_unconfirmed_commits {
-                    coverage.reach(situation::LATE_JOIN);
+                    coverage.reach(coverage_goal::LATE_JOIN);
                 }
             }
             Message::Recovery { view, .. } if view.epoch > replica.view.epoch => {
-                coverage.reach(situation::RECOVERY_AHEAD);
+                coverage.reach(coverage_goal::RECOVERY_AHEAD);
             }
             Message::NewState { view, log, changing, .. } if log.op_number() > replica.commit => {
-                coverage.reach(situation::TRANSFER);
+                coverage.reach(coverage_goal::TRANSFER);
                 if *changing && view.epoch > replica.view.epoch {
-                    coverage.reach(situation::JOINS_VIEW_CHANGE);
+                    coverage.reach(coverage_goal::JOINS_VIEW_CHANGE);
                 }
                 if conflict(log, &replica.log, replica.commit) {
-                    coverage.reach(situation::ONTO_ANOTHER);
+                    coverage.reach(coverage_goal::ONTO_ANOTHER);
                 }
                 if log.start() > replica.commit && log.checkpoint().is_some() {
-                    coverage.reach(situation::CHECKPOINT);
+                    coverage.reach(coverage_goal::CHECKPOINT);
                 }
             }
             Message::RecoveryResponse { view, nonce, .. } => {
@@ -428,7 +428,7 @@ impl Rules {
                     && nonce == current
                     && responses.values().any(|(other, _)| other != view)
                 {
-                    coverage.reach(situation::OLD_ANSWERS);
+                    coverage.reach(coverage_goal::OLD_ANSWERS);
                 }
             }
             _ => {}

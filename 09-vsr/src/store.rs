@@ -4,9 +4,6 @@ use serde::{Deserialize, Serialize};
 use simnet::StateMachine;
 use std::collections::BTreeMap;
 
-#[allow(deprecated)]
-pub use crate::deprecated::store::*;
-
 /// A command to the store.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Command {

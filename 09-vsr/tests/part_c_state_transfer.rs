@@ -6,7 +6,7 @@ use group::crash::expect_log_is_stored_before_view;
 use group::*;
 use simnet::{Campaign, DiskOutcome, this_test};
 use vsr::log::Log;
-use vsr::rules::situation;
+use vsr::rules::coverage_goal;
 use vsr::setup::{Storms, test_case};
 
 fn get_state(number: u32, op: u64) -> Message {
@@ -249,12 +249,12 @@ fn part_c_keeps_all_rules_in_any_weather() {
     Campaign::new(this_test!())
         .seeds(1_500)
         .reaching(&[
-            situation::VIEW,
-            situation::TAIL,
-            situation::TRANSFER,
-            situation::BATCH,
-            situation::AGAIN,
+            coverage_goal::VIEW,
+            coverage_goal::TAIL,
+            coverage_goal::TRANSFER,
+            coverage_goal::BATCH,
+            coverage_goal::AGAIN,
         ])
-        .reaching_often(20, &[situation::AGAIN_TAKEN])
+        .reaching_often(20, &[coverage_goal::AGAIN_TAKEN])
         .run(|trial| test_case(trial.seed, Storms::OfTheNetwork).check_safety(trial));
 }

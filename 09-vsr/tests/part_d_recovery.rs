@@ -8,7 +8,7 @@ use simnet::{Campaign, DiskOutcome, NodeId, Observe, Solo, this_test};
 use vsr::Settings;
 use vsr::log::Log;
 use vsr::node::Sight;
-use vsr::rules::situation;
+use vsr::rules::coverage_goal;
 use vsr::setup::{Node, Storms, test_case};
 use vsr::store::Store;
 
@@ -293,9 +293,14 @@ fn part_d_view_that_a_recovering_replica_has_joined_begins() {
 fn part_d_keeps_all_rules_through_crashes() {
     Campaign::new(this_test!())
         .seeds(1_500)
-        .reaching(&[situation::VIEW, situation::TAIL, situation::TRANSFER, situation::RECOVERED])
-        .reaching_often(20, &[situation::AGAIN_TAKEN])
-        .reaching_often(3, &[situation::RIVALS, situation::OLD_ANSWERS])
+        .reaching(&[
+            coverage_goal::VIEW,
+            coverage_goal::TAIL,
+            coverage_goal::TRANSFER,
+            coverage_goal::RECOVERED,
+        ])
+        .reaching_often(20, &[coverage_goal::AGAIN_TAKEN])
+        .reaching_often(3, &[coverage_goal::RIVALS, coverage_goal::OLD_ANSWERS])
         .firing(&["crash", "crash_amid"])
         .run(|trial| test_case(trial.seed, Storms::WithCrashes).check_safety(trial));
 }

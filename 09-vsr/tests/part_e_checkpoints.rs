@@ -7,7 +7,7 @@ use simnet::rule::expect;
 use simnet::{Campaign, DiskOutcome, Solo, this_test};
 use vsr::client_table::Known;
 use vsr::log::Log;
-use vsr::rules::situation;
+use vsr::rules::coverage_goal;
 use vsr::setup::{Node, Storms, test_case};
 use vsr::store::Store;
 use vsr::{ClientId, Configuration, Settings};
@@ -186,8 +186,13 @@ fn part_e_request_before_the_checkpoint_is_not_executed_again() {
 fn part_e_keeps_all_rules_with_a_short_log() {
     Campaign::new(this_test!())
         .seeds(1_500)
-        .reaching(&[situation::CHECKPOINT, situation::RECOVERED, situation::TAIL, situation::AGAIN])
-        .reaching_often(20, &[situation::AGAIN_TAKEN])
+        .reaching(&[
+            coverage_goal::CHECKPOINT,
+            coverage_goal::RECOVERED,
+            coverage_goal::TAIL,
+            coverage_goal::AGAIN,
+        ])
+        .reaching_often(20, &[coverage_goal::AGAIN_TAKEN])
         .firing(&["crash"])
         .run(|trial| test_case(trial.seed, Storms::WithCheckpoints).check_safety(trial));
 }

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 use vsr::log::Log;
 use vsr::node::Sight;
-use vsr::rules::situation;
+use vsr::rules::coverage_goal;
 use vsr::setup::{Node, Roles, reconfiguration_test_case};
 use vsr::store::{Command, Store};
 use vsr::{Answer, ClientId, Configuration, Operation, Settings, Timer, View};
@@ -523,8 +523,11 @@ fn part_f_client_learns_of_the_new_group() {
 fn part_f_reconfiguration_survives_view_changes_and_crashes() {
     Campaign::new(this_test!())
         .seeds(600)
-        .reaching(&[situation::RECOVERY_AHEAD])
-        .reaching_often(10, &[situation::LATE_JOIN, situation::INTERRUPTED, situation::JOINS_VIEW_CHANGE])
+        .reaching(&[coverage_goal::RECOVERY_AHEAD])
+        .reaching_often(
+            10,
+            &[coverage_goal::LATE_JOIN, coverage_goal::INTERRUPTED, coverage_goal::JOINS_VIEW_CHANGE],
+        )
         .firing(&["crash", "crash_amid", "partition", "isolate"])
         .run(|trial| reconfiguration_test_case(trial.seed).check_safety_and_liveness(trial));
 }
@@ -534,20 +537,25 @@ fn part_f_every_request_is_answered_after_any_storm() {
     Campaign::new(this_test!())
         .seeds(2_000)
         .reaching(&[
-            situation::VIEW,
-            situation::TAIL,
-            situation::TRANSFER,
-            situation::BATCH,
-            situation::AGAIN,
-            situation::RECOVERED,
-            situation::RETURNED,
-            situation::CHECKPOINT,
-            situation::EPOCH,
-            situation::LATE_JOIN,
+            coverage_goal::VIEW,
+            coverage_goal::TAIL,
+            coverage_goal::TRANSFER,
+            coverage_goal::BATCH,
+            coverage_goal::AGAIN,
+            coverage_goal::RECOVERED,
+            coverage_goal::RETURNED,
+            coverage_goal::CHECKPOINT,
+            coverage_goal::EPOCH,
+            coverage_goal::LATE_JOIN,
         ])
         .reaching_often(
             10,
-            &[situation::AGAIN_TAKEN, situation::RIVALS, situation::ONTO_ANOTHER, situation::OLD_ANSWERS],
+            &[
+                coverage_goal::AGAIN_TAKEN,
+                coverage_goal::RIVALS,
+                coverage_goal::ONTO_ANOTHER,
+                coverage_goal::OLD_ANSWERS,
+            ],
         )
         .firing(&["crash", "crash_amid", "partition", "one_way", "deaf", "mute", "replay", "pause", "clock"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));

@@ -43,7 +43,6 @@ impl<S: StateMachine> Member<S> {
 
 /// Encodes the pair of `header` and the byte string `bytes`. It reuses the buffer of `bytes`, because
 /// allocating a second large buffer takes several times as long as moving its contents.
-#[allow(dead_code, reason = "files from an earlier starter do not call it")]
 pub(crate) fn encode_in_place(header: &impl Serialize, mut bytes: Vec<u8>) -> Vec<u8> {
     // postcard encodes a byte string as its length, followed by the bytes.
     let prefix = postcard::to_allocvec(&(header, bytes.len())).expect("a snapshot is serializable");

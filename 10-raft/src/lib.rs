@@ -60,7 +60,6 @@ pub mod commit;
 mod compaction;
 pub mod config;
 mod deployment;
-mod deprecated;
 pub mod disk;
 mod disk_full;
 pub mod election;
@@ -91,12 +90,9 @@ pub mod store;
 use workspace_hack as _;
 
 pub use config::Config;
-pub use deprecated::root::*;
 #[doc(hidden)]
 pub use front::replicated::encoded::{Encoded, LIBRARY_PROGRAM};
 pub use front::replicated::{CallError, Replicated, Settings, check_state_machine};
-#[doc(hidden)]
-pub use front::{gateway, line, remote, wire};
 pub use member::{Member, Pace};
 pub use message::{Ask, Message, Reply};
 pub use node::{Node, Output, Timer};

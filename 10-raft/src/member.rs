@@ -5,7 +5,6 @@
 
 use crate::config::Config;
 use crate::deployment::Deployment;
-pub use crate::deprecated::member::*;
 use crate::disk::{Image, Recovered};
 use crate::log::{Entry, Log, Payload, Position};
 use crate::message::{Appended, Ask, Message, Poll, Refusal, Reply, Status};

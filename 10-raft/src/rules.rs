@@ -53,7 +53,7 @@ pub const DURABLE: &str = "(11) Persistence: a member syncs its term, its vote a
 
 /// The coverage goals that the monitor recognizes. A campaign fails if its seeds never reach a goal that it
 /// requires.
-pub mod situation {
+pub mod coverage_goal {
     /// Two candidates request votes in the same term, which can lead to a split vote.
     pub const RIVALS: &str = "two candidates run in the same term";
     /// A follower truncates its log because it conflicts with the leader's.
@@ -212,37 +212,37 @@ impl Rules {
             Message::RequestVote { last, poll: Poll::Real, .. } => {
                 let own = member.log.last();
                 if *last < own && last.index >= own.index {
-                    coverage.reach(situation::LONGER);
+                    coverage.reach(coverage_goal::LONGER);
                 }
             }
             Message::AppendEntries { term, prev, entries, .. } if *term >= member.term => {
                 if let Some(index) = first_conflict(member, *prev, entries) {
-                    coverage.reach(situation::REPLACED);
+                    coverage.reach(coverage_goal::REPLACED);
                     if index <= member.log.config_index() {
-                        coverage.reach(situation::CHANGE_UNDONE);
+                        coverage.reach(coverage_goal::CHANGE_UNDONE);
                     }
                     if self.is_on_majority(member, index, nodes) {
-                        coverage.reach(situation::FIGURE_8);
+                        coverage.reach(coverage_goal::FIGURE_8);
                     }
                 }
             }
             Message::InstallSnapshot { done: true, last, .. } => {
-                coverage.reach(situation::SNAPSHOT);
+                coverage.reach(coverage_goal::SNAPSHOT);
                 if self.has_committed_config(member.log.last().index, last.index) {
-                    coverage.reach(situation::CHANGE_IN_SNAPSHOT);
+                    coverage.reach(coverage_goal::CHANGE_IN_SNAPSHOT);
                 }
                 if last.index > member.commit
                     && member.log.term_at(last.index).is_some_and(|term| term != last.term)
                 {
-                    coverage.reach(situation::ELSEWHERE);
+                    coverage.reach(coverage_goal::ELSEWHERE);
                 }
             }
-            Message::Renewed { .. } => coverage.reach(situation::RENEWED),
-            Message::TimeoutNow { .. } => coverage.reach(situation::TRANSFER),
+            Message::Renewed { .. } => coverage.reach(coverage_goal::RENEWED),
+            Message::TimeoutNow { .. } => coverage.reach(coverage_goal::TRANSFER),
             Message::Request { ask: Ask::Change(Change::Promote(node)), .. }
                 if nodes.process(*node).is_none() =>
             {
-                coverage.reach(situation::ABSENT);
+                coverage.reach(coverage_goal::ABSENT);
             }
             Message::Request { tag, ask: Ask::Do { command, .. } }
                 if member.pace.reading == Reading::Lease && Store::is_read(command) =>
@@ -335,7 +335,7 @@ impl Rules {
 
         let Some(member) = member_on(nodes, leader) else { return Ok(()) };
         if self.leased > Time::ZERO && at < self.leased + member.pace.election / 5 {
-            coverage.reach(situation::EDGE);
+            coverage.reach(coverage_goal::EDGE);
         }
         if member.term != term || !member.leads() {
             // The message was held back by a sync, and the member has stepped down since.
@@ -344,9 +344,9 @@ impl Rules {
         let base = member.log.base().index;
         let config = member.log.config_index();
         if config > self.committed.len() as u64 {
-            coverage.reach(situation::CHANGE_INHERITED);
+            coverage.reach(coverage_goal::CHANGE_INHERITED);
         } else if config <= base && self.has_committed_config(0, base) {
-            coverage.reach(situation::CHANGE_COMPACTED);
+            coverage.reach(coverage_goal::CHANGE_COMPACTED);
         }
         self.check_completeness(member, nodes.name(leader))
     }
@@ -458,18 +458,18 @@ impl Rules {
             let is_config = matches!(payload, Some(Payload::Config(_)));
             *committed = Committed { term, by: member.term, is_config };
             match payload {
-                Some(Payload::Config(_)) => coverage.reach(situation::MEMBERS),
+                Some(Payload::Config(_)) => coverage.reach(coverage_goal::MEMBERS),
                 Some(Payload::Command { serial, .. }) => {
                     let session = get_or_insert(&mut self.serials, serial.session, Vec::new());
                     let first_index = *get_or_insert(session, serial.number, index);
                     if first_index != index {
-                        coverage.reach(situation::TWICE);
+                        coverage.reach(coverage_goal::TWICE);
                     }
                 }
                 _ => {}
             }
             if term < member.term {
-                coverage.reach(situation::INHERITED);
+                coverage.reach(coverage_goal::INHERITED);
             }
         }
         *applied = member.commit;
@@ -499,7 +499,7 @@ impl Monitor<Node<Store>> for Rules {
                 Message::RequestVote { term, poll: Poll::Real | Poll::Transfer, .. } => {
                     let first_candidate = *get_or_insert(&mut self.candidates, *term, *from);
                     if first_candidate != *from {
-                        coverage.reach(situation::RIVALS);
+                        coverage.reach(coverage_goal::RIVALS);
                     }
                     self.check_vote(*from, *term, *from, nodes)?;
                     self.persistence.check_vote(at, *from, *term, *from, nodes)
@@ -521,13 +521,13 @@ impl Monitor<Node<Store>> for Rules {
             MonitorEvent::Restarted { node } => {
                 let Some(member) = member_on(nodes, *node) else { return Ok(()) };
                 if member.log.last().index > 0 {
-                    coverage.reach(situation::RESTARTED);
+                    coverage.reach(coverage_goal::RESTARTED);
                 }
                 if member.deployment.joining.is_some() {
                     // The member has lost its disk and rejoins as if it were new, so forget its earlier
                     // votes. Election Safety and Leader Completeness are still checked.
                     self.votes.retain(|((_, voter), _)| voter != node);
-                    coverage.reach(situation::EMPTIED);
+                    coverage.reach(coverage_goal::EMPTIED);
                 }
                 // A restarted member applies all entries after its snapshot again.
                 *get_or_insert(&mut self.applied, *node, 0) = 0;

@@ -324,7 +324,7 @@ pub fn storm_on_emptied_disks(trial: &Trial) -> Sim<Node<Store>> {
         sim.run_for(length);
         let nodes: Vec<NodeId> = sim.nodes().collect();
         sim.stop_faults(&nodes, NetworkConditions::default().hub());
-        sim.must_reach(GOAL, test_case.setup.patience(), test_case.when_done());
+        sim.must_reach(GOAL, test_case.setup.liveness_timeout(), test_case.when_done());
     }
     test_case.judge(&mut sim);
     sim
@@ -559,7 +559,7 @@ impl Setup for Roles {
 
     /// Runs the planned faults, and then crashes or partitions one leader after another (see the `nemesis`
     /// module). Most runs with membership changes also interrupt those.
-    fn endure(&self, sim: &mut Sim<Node<Store>>, length: Duration) {
+    fn run_fault_phase(&self, sim: &mut Sim<Node<Store>>, length: Duration) {
         // `with_event_limit` takes the simulation by value, so an empty one stands in for it meanwhile.
         let unlimited = std::mem::replace(sim, Sim::new(0, &Cluster::new()));
         *sim = unlimited.with_event_limit(MAX_STORM_EVENTS);
@@ -580,15 +580,15 @@ impl Setup for Roles {
         if timeout >= MIN_TIMEOUT_FOR_TIMELY_ELECTION {
             sim.must_reach(LED, 10 * timeout, |sim| leader(sim).is_some());
         }
-        sim.must_reach(GOAL, self.patience(), done);
-        sim.must_reach(EQUAL, self.patience(), |sim| {
+        sim.must_reach(GOAL, self.liveness_timeout(), done);
+        sim.must_reach(EQUAL, self.liveness_timeout(), |sim| {
             leader(sim).is_some_and(|leader| has_converged(sim, leader))
         });
     }
 
     /// Removes clock faults from runs with leases, which assume bounded drift. In half of the runs with spare
     /// nodes, it also keeps one of them from ever running.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         if self.reading == Reading::Lease {
             storm.plan.faults.retain(|scheduled| !matches!(scheduled.fault, Fault::Clock { .. }));
         }
@@ -599,7 +599,7 @@ impl Setup for Roles {
         }
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         let requests = self.tasks() * self.clients.max(1) + self.changes;
         let workload = (Duration::from(self.every) + Duration::from_millis(100)) * requests;
         // Up to half of the changes promote a learner that may never run. The operator retries each of those,

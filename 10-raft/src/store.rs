@@ -4,7 +4,6 @@
 //! To stay deterministic, the store never reads a clock. Instead, the leader [stamps](StateMachine::stamp)
 //! each command with the time; see [`service_time`](crate::service_time).
 
-pub use crate::deprecated::store::*;
 use serde::{Deserialize, Serialize};
 use simnet::StateMachine;
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use raft::config::Config;
 use raft::log::{Entry, Log, Payload, Position};
 use raft::message::{Appended, Ask, Message};
 use raft::reads::Reading;
-use raft::rules::{LED, situation};
+use raft::rules::{LED, coverage_goal};
 use raft::setup::{self, Roles, storm_of};
 use raft::store::Store;
 use simnet::lab::{Setup, TestCase};
@@ -532,9 +532,9 @@ fn part_b_cluster_is_led_again_soon() {
 fn part_b_logs_become_equal_whatever_the_network_does() {
     let campaign = Campaign::new(this_test!())
         .seeds(500)
-        .reaching(&[situation::RIVALS])
-        .reaching_often(50, &[situation::REPLACED, situation::LONGER])
-        .reaching_often(10, &[situation::FIGURE_8]);
+        .reaching(&[coverage_goal::RIVALS])
+        .reaching_often(50, &[coverage_goal::REPLACED, coverage_goal::LONGER])
+        .reaching_often(10, &[coverage_goal::FIGURE_8]);
     setup::run(&campaign, &|trial| {
         let random = &mut Random::new(trial.seed, Purpose::Workload);
         let roles = Roles {

@@ -7,7 +7,7 @@ use raft::Pace;
 use raft::log::{Entry, Payload, Position};
 use raft::message::{Appended, Message, Poll};
 use raft::reads::Reading;
-use raft::rules::situation;
+use raft::rules::coverage_goal;
 use raft::sessions::Serial;
 use raft::setup::{self, Roles, storm_of};
 use raft::store::{Command, Op};
@@ -327,10 +327,15 @@ fn part_c_snapshot_takes_the_place_of_another_log() {
 fn part_c_members_crash_in_any_storm() {
     let campaign = Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::INHERITED, situation::TWICE, situation::RESTARTED])
+        .reaching(&[coverage_goal::INHERITED, coverage_goal::TWICE, coverage_goal::RESTARTED])
         .reaching_often(
             10,
-            &[situation::REPLACED, situation::LONGER, situation::FIGURE_8, situation::ELSEWHERE],
+            &[
+                coverage_goal::REPLACED,
+                coverage_goal::LONGER,
+                coverage_goal::FIGURE_8,
+                coverage_goal::ELSEWHERE,
+            ],
         )
         .firing(&["crash", "crash_amid", "disk_unsynced_lost", "disk_torn"]);
     setup::run(&campaign, &|trial| {

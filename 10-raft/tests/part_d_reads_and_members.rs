@@ -8,7 +8,7 @@ use raft::config::Config;
 use raft::log::Payload;
 use raft::message::{Appended, Ask, Change, Message, Poll, Refusal, Reply};
 use raft::reads::Reading;
-use raft::rules::situation;
+use raft::rules::coverage_goal;
 use raft::setup::{self, storm, storm_on_leases, storm_on_membership};
 use raft::store::Response;
 use simnet::rule::{expect, expect_that};
@@ -243,8 +243,10 @@ fn part_d_lease_answers_at_once_until_it_ends() {
 
 #[test]
 fn part_d_lease_holds_whatever_the_clocks_do_within_their_bounds() {
-    let campaign =
-        Campaign::new(this_test!()).seeds(200).reaching_often(50, &[situation::EDGE]).firing(&["partition"]);
+    let campaign = Campaign::new(this_test!())
+        .seeds(200)
+        .reaching_often(50, &[coverage_goal::EDGE])
+        .firing(&["partition"]);
     setup::run(&campaign, &storm_on_leases);
 }
 
@@ -533,12 +535,13 @@ fn part_d_leader_that_is_removed_goes_when_that_is_committed() {
 
 #[test]
 fn part_d_members_and_leaders_change_in_any_storm() {
-    let reached = [situation::MEMBERS, situation::TRANSFER, situation::SNAPSHOT, situation::ABSENT];
+    let reached =
+        [coverage_goal::MEMBERS, coverage_goal::TRANSFER, coverage_goal::SNAPSHOT, coverage_goal::ABSENT];
     let combined = [
-        situation::CHANGE_INHERITED,
-        situation::CHANGE_UNDONE,
-        situation::CHANGE_IN_SNAPSHOT,
-        situation::CHANGE_COMPACTED,
+        coverage_goal::CHANGE_INHERITED,
+        coverage_goal::CHANGE_UNDONE,
+        coverage_goal::CHANGE_IN_SNAPSHOT,
+        coverage_goal::CHANGE_COMPACTED,
     ];
     let campaign =
         Campaign::new(this_test!()).seeds(1_000).reaching_often(100, &reached).reaching_often(50, &combined);
@@ -550,14 +553,14 @@ fn part_d_every_request_is_answered_after_any_storm() {
     let campaign = Campaign::new(this_test!())
         .seeds(750)
         .reaching(&[
-            situation::RIVALS,
-            situation::REPLACED,
-            situation::INHERITED,
-            situation::SNAPSHOT,
-            situation::TWICE,
-            situation::RESTARTED,
-            situation::MEMBERS,
-            situation::TRANSFER,
+            coverage_goal::RIVALS,
+            coverage_goal::REPLACED,
+            coverage_goal::INHERITED,
+            coverage_goal::SNAPSHOT,
+            coverage_goal::TWICE,
+            coverage_goal::RESTARTED,
+            coverage_goal::MEMBERS,
+            coverage_goal::TRANSFER,
         ])
         .firing(&["crash", "crash_amid", "clock", "partition", "one_way", "pause", "replay"]);
     setup::run(&campaign, &storm);

@@ -36,7 +36,6 @@
 
 mod backpressure;
 pub mod body;
-mod deprecated;
 pub mod front;
 pub mod gossip;
 mod labels;
@@ -54,16 +53,18 @@ pub mod sender;
 pub mod setup;
 pub mod user;
 
+/// A student's `receiver.rs` from the last release imports this module, and would otherwise be graded as unsolved.
+mod deprecated {
+    pub mod receiver {}
+}
+
 // This dependency only selects features, and Cargo would otherwise report it as unused.
 use workspace_hack as _;
 
 pub use body::Body;
-pub use deprecated::message::*;
 pub use front::json::Json;
-#[doc(hidden)]
-pub use front::{long, program};
+pub use front::program::{Channels, Options, Receiver, SPARE, Sender};
 pub use message::{Guarantee, Outcome, Sending, Spread};
-pub use program::{Channels, Options, Receiver, SPARE, Sender};
 
 /// Runs a storm (a simulation with random faults) for the trial's seed, followed by a fault-free phase. This
 /// non-generic function lets the program and the tests share one compiled copy of the simulation.

@@ -15,8 +15,7 @@ use simnet::Time;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The value from which delivery attempts are numbered. Nodes that run an older version of the protocol count
-/// from 1 and never reach it, so the number shows which version sent an attempt.
+/// The value from which delivery attempts are numbered. Stored scenarios contain these numbers.
 const FIRST_ATTEMPT: u64 = 1 << 48;
 
 /// Returns the number of the delivery attempt that follows `last`, which is 0 before the first attempt. The
@@ -27,9 +26,9 @@ pub fn next_attempt(last: u64, waits_for_user: bool) -> u64 {
 }
 
 /// Returns whether the sender of this delivery attempt waits until the receiving application has taken the
-/// message. At-most-once senders and older protocol versions wait only until it is buffered.
+/// message. At-most-once senders wait only until it is buffered.
 pub fn waits_for_user(attempt: u64) -> bool {
-    attempt >= FIRST_ATTEMPT && attempt % 2 == 1
+    attempt % 2 == 1
 }
 
 /// Returns the receiver's first answer to a delivery attempt whose message it has buffered.

@@ -1,7 +1,6 @@
 //! The messages between nodes, and between a node and its user (the local application). Provided code.
 
 use crate::body::Body;
-pub use crate::deprecated::message::*;
 use crate::registry::Registry;
 use serde::{Deserialize, Serialize};
 use simnet::NodeId;

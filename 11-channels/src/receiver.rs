@@ -1,7 +1,6 @@
 //! The receiving side of a channel: buffering, flow control, and claiming exactly-once messages in the
 //! registry.
 
-pub use crate::deprecated::receiver::*;
 use crate::link::{Admission, accepted, waits_for_user};
 use crate::message::{Answer, End, Event, Id, Message, Parcel};
 use crate::peer::{Ctx, Peer};

@@ -161,7 +161,6 @@ impl Registrar {
 
     /// Like [`answered`](Self::answered), for a reply from the member `from`. If that member has answered as the
     /// leader, the next request goes to it, even if the registrar has meanwhile retried with another member.
-    #[allow(dead_code, reason = "files from an earlier starter do not call it")]
     pub(crate) fn receive(
         &mut self,
         from: NodeId,

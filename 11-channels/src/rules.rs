@@ -27,8 +27,7 @@ pub const ALIVE: &str = "(6) Eventual accuracy: once faults stop, no running nod
 
 /// The coverage goals that the monitor recognizes. A campaign fails if its seeds never reach a goal that it
 /// requires.
-pub mod situation {
-    pub use crate::deprecated::situation::*;
+pub mod coverage_goal {
 
     /// A receiver gets a duplicate of an attempt.
     pub const COPY: &str = "a delivery attempt arrives twice";
@@ -89,11 +88,11 @@ impl Rules {
             Output::Received(job) => self.check_received(name, job, coverage),
             Output::Settled(job, Outcome::Delivered) => self.check_delivered(name, job),
             Output::Settled(_, Outcome::Unknown) => {
-                coverage.reach(situation::UNKNOWN);
+                coverage.reach(coverage_goal::UNKNOWN);
                 Ok(())
             }
             Output::Heard(broadcast) => {
-                coverage.reach(situation::HEARD);
+                coverage.reach(coverage_goal::HEARD);
                 self.check_heard(node, name, broadcast)
             }
             Output::Sent(_) | Output::Settled(..) => Ok(()),
@@ -107,7 +106,7 @@ impl Rules {
             return Ok(());
         }
         if self.guarantee == Guarantee::AtLeastOnce {
-            coverage.reach(situation::TWICE);
+            coverage.reach(coverage_goal::TWICE);
             return Ok(());
         }
         let got = format!("{name} receives it a second time");
@@ -151,18 +150,18 @@ impl Rules {
                 self.arrived.insert(job_name(&parcel.body));
                 let is_new = self.attempts.insert(AttemptId { from, to, life: *life, attempt: *attempt });
                 if !is_new {
-                    coverage.reach(situation::COPY);
+                    coverage.reach(coverage_goal::COPY);
                 }
             }
-            Message::Receipt { answer: Answer::Full, .. } => coverage.reach(situation::FULL),
-            Message::Receipt { answer: Answer::Forgotten, .. } => coverage.reach(situation::FORGOTTEN),
+            Message::Receipt { answer: Answer::Full, .. } => coverage.reach(coverage_goal::FULL),
+            Message::Receipt { answer: Answer::Forgotten, .. } => coverage.reach(coverage_goal::FORGOTTEN),
             Message::Log(raft::Message::Request {
                 ask: Ask::Do { command: Command::Evict { node, life }, .. },
                 ..
             }) => {
-                coverage.reach(situation::EVICTED);
+                coverage.reach(coverage_goal::EVICTED);
                 if nodes.process(*node).is_some_and(|node| node.peer().life() == Some(*life)) {
-                    coverage.reach(situation::FALSELY_EVICTED);
+                    coverage.reach(coverage_goal::FALSELY_EVICTED);
                 }
             }
             _ => {}

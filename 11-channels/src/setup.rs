@@ -4,7 +4,7 @@ use crate::message::{Guarantee, Outcome, Sending, Spread};
 use crate::node::{Node, User};
 use crate::operations::Operations;
 use crate::peer::{Pace, Peer};
-use crate::rules::{ALIVE, GOAL, Rules, situation};
+use crate::rules::{ALIVE, GOAL, Rules, coverage_goal};
 use crate::user::{Output, Script, Work};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -336,7 +336,7 @@ impl Setup for Roles {
 
     /// Shortens the syncs until a ping can be answered in time. They continue after the faults have stopped, so no
     /// failure detector could be accurate with slower ones.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         // The first ping is sent after `resend`, and must be answered before `silence` has passed.
         let time_for_syncs = self.silence.0.saturating_sub(self.resend.0 + MAX_ROUND_TRIP.0);
         let longest_sync = time_for_syncs / SYNCS_PER_PING;
@@ -359,9 +359,9 @@ impl Setup for Roles {
             return;
         }
 
-        let tolerated_evictions = sim.coverage().count(situation::FALSELY_EVICTED);
-        sim.must_reach(GOAL, self.patience(), done);
-        let late_evictions = sim.coverage().count(situation::FALSELY_EVICTED) - tolerated_evictions;
+        let tolerated_evictions = sim.coverage().count(coverage_goal::FALSELY_EVICTED);
+        sim.must_reach(GOAL, self.liveness_timeout(), done);
+        let late_evictions = sim.coverage().count(coverage_goal::FALSELY_EVICTED) - tolerated_evictions;
         if late_evictions > 0 {
             sim.violate(Violation::new(
                 ALIVE,
@@ -371,7 +371,7 @@ impl Setup for Roles {
         }
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         let jobs = self.jobs * self.senders.max(1);
         let each = Duration::from(self.every) + Duration::from(self.takes) + Duration::from_millis(200);
         Duration::from_secs(60) + each * jobs + Duration::from(self.silence) * 10

@@ -6,7 +6,7 @@ use channels::link::{Admission, Flight, Incoming, Outgoing};
 use channels::message::{Answer, Call, End, Event, Guarantee, Message, Outcome, Parcel};
 use channels::node::Node;
 use channels::registry::Command;
-use channels::rules::situation;
+use channels::rules::coverage_goal;
 use channels::setup::{self, Roles, storm_of};
 use channels::user::Output;
 use harness::*;
@@ -425,7 +425,7 @@ fn expect_failover(sim: &mut Sim<Node>, test_case: &TestCase<Roles>) {
 #[test]
 fn part_b_sender_goes_on_when_a_receiver_dies() {
     setup::run(
-        &Campaign::new(this_test!()).seeds(50).firing(&["crash"]).reaching(&[situation::EVICTED]),
+        &Campaign::new(this_test!()).seeds(50).firing(&["crash"]).reaching(&[coverage_goal::EVICTED]),
         &|trial| {
             let fault = Fault::Crash { node: "n3".into(), disk: DiskOutcome::Keep };
             let (mut sim, test_case) = with_a_fault(trial, fault);
@@ -438,7 +438,7 @@ fn part_b_sender_goes_on_when_a_receiver_dies() {
 #[test]
 fn part_b_sender_goes_on_when_a_receiver_is_paused() {
     setup::run(
-        &Campaign::new(this_test!()).seeds(50).firing(&["pause"]).reaching(&[situation::EVICTED]),
+        &Campaign::new(this_test!()).seeds(50).firing(&["pause"]).reaching(&[coverage_goal::EVICTED]),
         &|trial| {
             let (mut sim, test_case) = with_a_fault(trial, Fault::Pause { node: "n3".into() });
             expect_failover(&mut sim, &test_case);
@@ -462,7 +462,7 @@ fn expect_no_loss(sim: &mut Sim<Node>, test_case: &TestCase<Roles>) {
         "no running node is evicted",
         "eviction requests:",
         0,
-        sim.coverage().count(situation::EVICTED),
+        sim.coverage().count(coverage_goal::EVICTED),
     );
 }
 
@@ -496,10 +496,10 @@ fn part_b_lost_messages_cost_time_and_nothing_else() {
 #[test]
 fn part_b_message_is_taken_once_whatever_the_network_does() {
     let campaign = Campaign::new(this_test!()).seeds(500).reaching(&[
-        situation::COPY,
-        situation::FULL,
-        situation::UNKNOWN,
-        situation::FALSELY_EVICTED,
+        coverage_goal::COPY,
+        coverage_goal::FULL,
+        coverage_goal::UNKNOWN,
+        coverage_goal::FALSELY_EVICTED,
     ]);
     setup::run(&campaign, &|trial| {
         storm_of(trial, |roles| Roles { guarantee: Guarantee::AtMostOnce, ..roles }, false)
@@ -510,7 +510,12 @@ fn part_b_message_is_taken_once_whatever_the_network_does() {
 fn part_b_message_is_taken_once_though_nodes_crash() {
     let campaign = Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::COPY, situation::FORGOTTEN, situation::UNKNOWN, situation::EVICTED])
+        .reaching(&[
+            coverage_goal::COPY,
+            coverage_goal::FORGOTTEN,
+            coverage_goal::UNKNOWN,
+            coverage_goal::EVICTED,
+        ])
         .firing(&["crash", "crash_amid"]);
     setup::run(&campaign, &|trial| {
         storm_of(trial, |roles| Roles { guarantee: Guarantee::AtMostOnce, ..roles }, true)

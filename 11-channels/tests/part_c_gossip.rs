@@ -4,7 +4,7 @@ mod harness;
 
 use channels::gossip::rounds;
 use channels::message::{Call, Event, Id, Message};
-use channels::rules::situation;
+use channels::rules::coverage_goal;
 use channels::setup::{self, Roles};
 use channels::user::Output;
 use harness::*;
@@ -151,8 +151,10 @@ fn part_c_a_hundred_nodes_hear_a_broadcast_in_a_few_rounds() {
 
 #[test]
 fn part_c_broadcasts_are_heard_once_in_any_storm() {
-    let campaign =
-        Campaign::new(this_test!()).seeds(200).firing(&["duplicate", "replay"]).reaching(&[situation::HEARD]);
+    let campaign = Campaign::new(this_test!())
+        .seeds(200)
+        .firing(&["duplicate", "replay"])
+        .reaching(&[coverage_goal::HEARD]);
     setup::run(&campaign, &|trial| {
         let roles =
             Roles { senders: 0, receivers: 0, broadcasts: 3, round: Micros(20_000), ..Roles::default() };

@@ -4,7 +4,7 @@ mod harness;
 
 use channels::message::{Answer, Call, End, Event, Guarantee, Id, Message, Outcome, Parcel};
 use channels::registry::{Claim, Command, Registry, Response};
-use channels::rules::situation;
+use channels::rules::coverage_goal;
 use channels::setup::{self, Roles, storm, storm_of};
 use harness::*;
 use simnet::delay::Micros;
@@ -182,7 +182,7 @@ fn part_d_receiver_whose_user_takes_its_time_stays() {
             "a node that answers pings is not evicted",
             "eviction requests:",
             0,
-            sim.coverage().count(situation::EVICTED),
+            sim.coverage().count(coverage_goal::EVICTED),
         );
         sim
     });
@@ -248,7 +248,8 @@ fn part_d_sender_that_closes_brings_its_last_messages() {
 
 #[test]
 fn part_d_each_guarantee_holds_in_any_storm() {
-    let campaign = Campaign::new(this_test!()).seeds(500).reaching(&[situation::TWICE, situation::EVICTED]);
+    let campaign =
+        Campaign::new(this_test!()).seeds(500).reaching(&[coverage_goal::TWICE, coverage_goal::EVICTED]);
     setup::run(&campaign, &|trial| {
         let guarantee =
             if trial.seed.is_multiple_of(2) { Guarantee::ExactlyOnce } else { Guarantee::AtLeastOnce };

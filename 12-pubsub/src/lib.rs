@@ -44,7 +44,6 @@ pub mod broker;
 pub mod chord;
 pub mod cluster;
 pub mod contract;
-mod deprecated;
 pub mod directory;
 pub mod front;
 pub mod harness;
@@ -72,7 +71,6 @@ pub mod subscriber;
 use workspace_hack as _;
 
 pub use cluster::Roles;
-pub use deprecated::root::*;
 
 /// Runs a storm (a simulation with random faults) for one seed, followed by a fault-free phase. The program
 /// and the tests share this function, so that the simulation is compiled only once.

@@ -54,7 +54,7 @@ pub const GOAL: &str =
     "(4) once faults have stopped, each subscriber accounts for every sample of its publishers";
 
 /// The coverage goals that the monitor recognizes. A campaign can require its seeds to reach them.
-pub mod situation {
+pub mod coverage_goal {
     /// A reader receives a duplicate.
     pub const COPY: &str = "a sample arrives again";
     /// A reader receives a sample after a gap.
@@ -157,8 +157,8 @@ impl Rules {
                     self.check_owner(at, node, *publisher, nodes, coverage)?;
                 }
             }
-            Output::Missed { .. } => coverage.reach(situation::MISSED),
-            Output::Refused { .. } => coverage.reach(situation::REFUSED),
+            Output::Missed { .. } => coverage.reach(coverage_goal::MISSED),
+            Output::Refused { .. } => coverage.reach(coverage_goal::REFUSED),
             Output::Leads { group, epoch } => self.check_leader(node, *group, *epoch, nodes, coverage)?,
             Output::Began | Output::Joined { .. } | Output::Published { .. } | Output::Shadowed { .. } => {}
         }
@@ -216,7 +216,7 @@ impl Rules {
         if by.group > 0 {
             let previous = self.groups.insert(subscriber, by.group);
             if previous.is_some_and(|previous| previous != by.group) {
-                coverage.reach(situation::MOVED);
+                coverage.reach(coverage_goal::MOVED);
             }
         }
         Ok(())
@@ -252,7 +252,7 @@ impl Rules {
         }
 
         if self.leaders.iter().any(|((of, _), leader)| *of == group && *leader != broker) {
-            coverage.reach(situation::FAILOVER);
+            coverage.reach(coverage_goal::FAILOVER);
         }
         Ok(())
     }
@@ -316,7 +316,7 @@ impl Rules {
             && let Some((_, old_offer)) = self.offers.get(&old_owner)
         {
             let is_weaker = rank(publisher, offer) < rank(old_owner, old_offer);
-            coverage.reach(if is_weaker { situation::TAKEOVER } else { situation::RETURN });
+            coverage.reach(if is_weaker { coverage_goal::TAKEOVER } else { coverage_goal::RETURN });
         }
         Ok(())
     }
@@ -359,16 +359,16 @@ fn cover_arrival(
         && incoming.session == session
     {
         if sample.number < incoming.next {
-            coverage.reach(situation::COPY);
+            coverage.reach(coverage_goal::COPY);
         } else if sample.previous >= incoming.next {
-            coverage.reach(situation::GAP);
+            coverage.reach(coverage_goal::GAP);
         }
     }
     if let Role::Subscriber(subscriber) = node.role()
         && by.epoch > 0
         && by.epoch < subscriber.leaders().epoch(by.group)
     {
-        coverage.reach(situation::DEPOSED);
+        coverage.reach(coverage_goal::DEPOSED);
     }
 }
 

@@ -4,7 +4,6 @@ use crate::agreement::{Watch, is_one_ring, settle};
 use crate::chord::rules::describe_ring;
 use crate::cluster::{Contract, Roles, Way};
 use crate::contract::{Offer, fits};
-pub use crate::deprecated::setup::*;
 use crate::directory::ring::FOUNDERS;
 use crate::directory::{Kind, Layout};
 use crate::front::timeline;
@@ -70,7 +69,7 @@ pub fn run_with_faults(trial: &Trial, roles: Roles, plan: Plan) -> Sim<Node> {
     let mut case = TestCase::fault_free(roles);
     case.storm.plan = plan;
     let mut sim = case.begin(trial).with_event_limit(MAX_EVENTS);
-    let timeout = case.setup.patience();
+    let timeout = case.setup.liveness_timeout();
     sim.must_reach(GOAL, timeout, case.when_done());
     let end = sim.now() + case.setup.agreement();
     settle(&case.setup, &mut sim, end);
@@ -330,7 +329,7 @@ impl Setup for Roles {
     }
 
     /// Links deliver messages reliably and in order, as TCP does.
-    fn weather() -> NetworkConditions {
+    fn default_network() -> NetworkConditions {
         reliable_fifo()
     }
 
@@ -351,10 +350,10 @@ impl Setup for Roles {
             },
         );
         settle(self, sim, end);
-        sim.must_reach(GOAL, self.patience(), done);
+        sim.must_reach(GOAL, self.liveness_timeout(), done);
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         Duration::from(self.begins) + Duration::from(self.every) * self.samples as u32 + 2 * self.agreement()
     }
 

@@ -12,7 +12,7 @@ use chord::{
 };
 use pubsub::chord::lookup::Lookup;
 use pubsub::chord::message::{Answer, Question, Route};
-use pubsub::chord::rules::{self, Rules, situation};
+use pubsub::chord::rules::{self, Rules, coverage_goal};
 use pubsub::chord::{Contact, Id, Item, Message, Node, Output, Settings, Timer};
 use pubsub::liveness::must_converge;
 use simnet::random::Purpose;
@@ -777,7 +777,7 @@ fn part_a_dead_successor_is_replaced() {
     expect_successors("the last successor is removed too, which leaves a ring of one", &[5], &node);
 
     let settings = settings(2);
-    Campaign::new(this_test!()).seeds(100).reaching(&[situation::DEAD_SUCCESSOR]).run(|trial| {
+    Campaign::new(this_test!()).seeds(100).reaching(&[coverage_goal::DEAD_SUCCESSOR]).run(|trial| {
         let (cluster, _) = cluster(8, &[], settings);
         let mut sim = run(trial, &cluster, 8);
         sim.run_for(periods(3, settings));
@@ -995,7 +995,7 @@ fn expect_replicated(sim: &Sim<Node>, items: &[Item], settings: Settings) {
 #[test]
 fn part_a_records_survive_crashes_of_all_but_one_keeper() {
     let settings = settings(3);
-    Campaign::new(this_test!()).seeds(200).reaching(&[situation::OWNER_DEAD]).run(|trial| {
+    Campaign::new(this_test!()).seeds(200).reaching(&[coverage_goal::OWNER_DEAD]).run(|trial| {
         let (cluster, program) = cluster(10, &[], settings);
         let random = &mut Random::new(trial.seed, Purpose::Workload);
         let mut sim = run(trial, &cluster, 10);
@@ -1112,8 +1112,9 @@ fn storm(trial: &Trial) -> Sim<Node> {
 
 #[test]
 fn part_a_any_storm_leaves_one_ring() {
-    let situations = [situation::DEAD_SUCCESSOR, situation::BESIDE_THE_DEAD, situation::RETURNED];
-    Campaign::new(this_test!()).seeds(1_000).reaching(&situations).firing(&["crash", "clock"]).run(storm);
+    let coverage_goals =
+        [coverage_goal::DEAD_SUCCESSOR, coverage_goal::BESIDE_THE_DEAD, coverage_goal::RETURNED];
+    Campaign::new(this_test!()).seeds(1_000).reaching(&coverage_goals).firing(&["crash", "clock"]).run(storm);
 }
 
 /// Simulates a ring of six nodes that a partition splits in two, for so long that each side forms its own ring.

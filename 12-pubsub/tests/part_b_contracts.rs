@@ -14,7 +14,7 @@ use pubsub::message::{Epoch, History, Message, Place, Wants};
 use pubsub::node::{Node, Output, Timer};
 use pubsub::publisher::{Publisher, Work};
 use pubsub::reader::{Brought, News, Reader};
-use pubsub::rules::{reader, situation};
+use pubsub::rules::{coverage_goal, reader};
 use pubsub::search::Search;
 use pubsub::setup::{self, deliveries, run_with_faults, storm_of};
 use pubsub::source::Source;
@@ -1081,7 +1081,7 @@ fn part_b_question_names_the_first_missing_sample() {
 
 #[test]
 fn part_b_refusal_is_known_on_both_sides() {
-    setup::run(&Campaign::new(this_test!()).seeds(20).reaching(&[situation::REFUSED]), &|trial| {
+    setup::run(&Campaign::new(this_test!()).seeds(20).reaching(&[coverage_goal::REFUSED]), &|trial| {
         let sim = run_with_faults(trial, Roles { demanding: 1, ..roles() }, Plan::new());
         let [publisher, compatible, demanding] = [0, 1, 2].map(NodeId);
         let expected = Output::Refused { publisher, subscriber: demanding, policy: Policy::History };
@@ -1144,7 +1144,7 @@ fn part_b_lost_samples_come_again() {
         let fault = Fault::Loss { from: vec!["pub1".into()], to: Vec::new(), chance: Chance::percent(30) };
         Plan::new().during(Duration::ZERO, Duration::from_millis(400), fault)
     };
-    let campaign = Campaign::new(this_test!()).seeds(50).firing(&["loss"]).reaching(&[situation::GAP]);
+    let campaign = Campaign::new(this_test!()).seeds(50).firing(&["loss"]).reaching(&[coverage_goal::GAP]);
     setup::run(&campaign, &|trial| {
         let sim = run_with_faults(trial, Roles { history: 20, ..roles() }, lossy());
         let numbers: Vec<u64> = deliveries(&sim, NodeId(1)).iter().map(|(_, _, number)| *number).collect();
@@ -1156,7 +1156,7 @@ fn part_b_lost_samples_come_again() {
         );
         sim
     });
-    let campaign = Campaign::new(this_test!()).seeds(50).firing(&["loss"]).reaching(&[situation::MISSED]);
+    let campaign = Campaign::new(this_test!()).seeds(50).firing(&["loss"]).reaching(&[coverage_goal::MISSED]);
     setup::run(&campaign, &|trial| {
         run_with_faults(trial, Roles { contract: Contract::None, ..roles() }, lossy())
     });
@@ -1166,7 +1166,7 @@ fn part_b_lost_samples_come_again() {
 fn part_b_every_sample_is_accounted_for_in_any_storm() {
     let campaign = Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::COPY, situation::GAP, situation::MISSED, situation::REFUSED])
+        .reaching(&[coverage_goal::COPY, coverage_goal::GAP, coverage_goal::MISSED, coverage_goal::REFUSED])
         .firing(&["crash", "crash_amid", "partition", "pause", "clock", "replay"]);
     setup::run(&campaign, &|trial| {
         let random = &mut Random::new(trial.seed, simnet::random::Purpose::Workload);

@@ -10,7 +10,7 @@ use pubsub::harness::{Harness, receivers};
 use pubsub::message::{Epoch, Message};
 use pubsub::node::Timer;
 use pubsub::reader::{News, Reader};
-use pubsub::rules::situation;
+use pubsub::rules::coverage_goal;
 use pubsub::search::Search;
 use pubsub::setup::{self, deliveries, run_with_faults, storm_of};
 use script::{Stream, at_ms, finds, from_publisher, ms, records, sample, sent_by, time_until};
@@ -384,7 +384,7 @@ fn part_c_only_the_strongest_is_heard() {
 
 #[test]
 fn part_c_next_publisher_takes_over_in_time() {
-    let campaign = Campaign::new(this_test!()).seeds(100).reaching(&[situation::TAKEOVER]);
+    let campaign = Campaign::new(this_test!()).seeds(100).reaching(&[coverage_goal::TAKEOVER]);
     setup::run(&campaign, &|trial| {
         let roles = roles();
         let crash = Fault::Crash { node: "pub1".into(), disk: DiskOutcome::Keep };
@@ -435,7 +435,7 @@ fn part_c_shadowed_samples_are_not_missed_ones() {
 fn part_c_one_publisher_is_heard_in_any_storm() {
     let campaign = Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::TAKEOVER, situation::RETURN])
+        .reaching(&[coverage_goal::TAKEOVER, coverage_goal::RETURN])
         .firing(&["crash", "crash_amid", "partition", "pause", "clock", "replay"]);
     setup::run(&campaign, &|trial| {
         storm_of(trial, |roles| Roles {

@@ -16,7 +16,7 @@ use pubsub::message::{Epoch, History, Message, Wants};
 use pubsub::node::{Output, Role, Timer};
 use pubsub::reader::Reader;
 use pubsub::referee::Referee;
-use pubsub::rules::situation;
+use pubsub::rules::coverage_goal;
 use pubsub::setup::{self, deliveries, run_with_faults, storm_of};
 use script::{
     Stream, at_ms, expect_among, expect_only, expect_wants, finds, from_publisher, ms, sample, subscribe,
@@ -776,7 +776,7 @@ fn part_d_samples_reach_subscribers_through_the_broker() {
 
 #[test]
 fn part_d_nothing_is_lost_when_the_leader_dies() {
-    let campaign = Campaign::new(this_test!()).seeds(100).reaching(&[situation::FAILOVER]);
+    let campaign = Campaign::new(this_test!()).seeds(100).reaching(&[coverage_goal::FAILOVER]);
     setup::run(&campaign, &|trial| {
         let sim = run_with_faults(trial, roles(), leader_dies());
         expect_all_delivered(&sim);
@@ -812,7 +812,7 @@ fn part_d_next_leader_goes_on_at_once() {
 
 #[test]
 fn part_d_owner_keeps_its_topic_when_the_broker_changes() {
-    let campaign = Campaign::new(this_test!()).seeds(100).reaching(&[situation::FAILOVER]);
+    let campaign = Campaign::new(this_test!()).seeds(100).reaching(&[coverage_goal::FAILOVER]);
     setup::run(&campaign, &|trial| {
         // Half of the seeds have two topics with two publishers each, and the others one topic with three.
         let topics = 1 + (trial.seed % 2) as u32;
@@ -842,7 +842,7 @@ fn part_d_owner_keeps_its_topic_when_the_broker_changes() {
 #[test]
 fn part_d_paused_leader_is_not_heard_any_more() {
     let campaign =
-        Campaign::new(this_test!()).seeds(100).reaching(&[situation::FAILOVER, situation::DEPOSED]);
+        Campaign::new(this_test!()).seeds(100).reaching(&[coverage_goal::FAILOVER, coverage_goal::DEPOSED]);
     setup::run(&campaign, &|trial| {
         let pause = Fault::Pause { node: "b1".into() };
         let sim = run_with_faults(trial, roles(), Plan::new().during(ms(405), ms(300), pause));
@@ -855,7 +855,12 @@ fn part_d_paused_leader_is_not_heard_any_more() {
 fn part_d_all_rules_hold_in_any_storm() {
     let campaign = Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::FAILOVER, situation::DEPOSED, situation::TAKEOVER, situation::RETURN])
+        .reaching(&[
+            coverage_goal::FAILOVER,
+            coverage_goal::DEPOSED,
+            coverage_goal::TAKEOVER,
+            coverage_goal::RETURN,
+        ])
         .firing(&["crash", "crash_amid", "partition", "pause", "clock", "replay"]);
     setup::run(&campaign, &|trial| {
         let late = Micros(if trial.seed.is_multiple_of(3) { 200_000 } else { 0 });

@@ -11,7 +11,7 @@ use pubsub::directory::Entry;
 use pubsub::harness::Harness;
 use pubsub::message::{Epoch, Message, Wants};
 use pubsub::node::{Output, Role, Timer};
-use pubsub::rules::situation;
+use pubsub::rules::coverage_goal;
 use pubsub::setup::{self, deliveries, run_with_faults, storm_of};
 use script::{Stream, expect_among, expect_only, ms, subscribe};
 use simnet::rule::expect_that;
@@ -475,7 +475,7 @@ fn check_move_to_a_group_without_a_known_leader() {
 
 #[test]
 fn part_e_moving_topic_loses_and_doubles_nothing() {
-    let campaign = Campaign::new(this_test!()).seeds(50).reaching(&[situation::MOVED]);
+    let campaign = Campaign::new(this_test!()).seeds(50).reaching(&[coverage_goal::MOVED]);
     setup::run(&campaign, &|trial| {
         let roles = roles();
         let sim = run_with_faults(trial, roles.clone(), Plan::new());
@@ -532,7 +532,7 @@ fn part_e_old_group_goes_on_until_the_new_one_answers() {
 fn part_e_each_topic_has_one_group_after_any_storm() {
     let campaign = Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::MOVED, situation::FAILOVER])
+        .reaching(&[coverage_goal::MOVED, coverage_goal::FAILOVER])
         .firing(&["crash", "crash_amid", "partition", "pause", "clock", "replay"]);
     setup::run(&campaign, &|trial| {
         storm_of(trial, |roles| {

@@ -262,7 +262,7 @@ impl<D: Design> Setup for Lab<D> {
         }
     }
 
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         let stretch = |time: Micros| Micros(time.0 * u64::from(STORM_STRETCH));
         for fault in &mut storm.plan.faults {
             fault.at = stretch(fault.at);
@@ -271,7 +271,7 @@ impl<D: Design> Setup for Lab<D> {
     }
 
     /// Runs one attack of the nemesis while the scheduled faults take place.
-    fn endure(&self, sim: &mut Sim<Observed<D>>, length: Duration) {
+    fn run_fault_phase(&self, sim: &mut Sim<Observed<D>>, length: Duration) {
         let end = sim.now() + length * STORM_STRETCH;
         let mut cluster = Harness::new(sim, self.roles);
         nemesis::attack(&mut cluster);
@@ -304,7 +304,7 @@ impl<D: Design> Setup for Lab<D> {
         cluster.must_converge_within(STORM_DEADLINE);
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         STORM_DEADLINE
     }
 

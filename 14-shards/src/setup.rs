@@ -421,7 +421,7 @@ impl Setup for Roles {
         swarm
     }
 
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         let stretch = u64::from(self.storm_stretch());
         for fault in &mut storm.plan.faults {
             fault.at.0 *= stretch;
@@ -431,7 +431,7 @@ impl Setup for Roles {
         }
     }
 
-    fn endure(&self, sim: &mut Sim<Node>, length: Duration) {
+    fn run_fault_phase(&self, sim: &mut Sim<Node>, length: Duration) {
         match self.raft {
             Some(raft) => raft.depose_leaders(sim, length * self.storm_stretch()),
             None => sim.run_for(length * self.storm_stretch()),
@@ -439,8 +439,8 @@ impl Setup for Roles {
     }
 
     fn recover(&self, sim: &mut Sim<Node>, done: &mut dyn FnMut(&Sim<Node>) -> bool) {
-        if sim.must_reach(Self::GOAL, self.patience(), done) {
-            sim.must_reach(rules::NO_GARBAGE, self.patience(), |sim| self.has_no_garbage(sim));
+        if sim.must_reach(Self::GOAL, self.liveness_timeout(), done) {
+            sim.must_reach(rules::NO_GARBAGE, self.liveness_timeout(), |sim| self.has_no_garbage(sim));
         }
     }
 
@@ -458,7 +458,7 @@ impl Setup for Roles {
         core
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         Duration::from_secs(60)
     }
 

@@ -149,20 +149,20 @@ impl Setup for Roles {
     }
 
     /// Keeps only the faults of links between nodes, because clients neither retry nor deduplicate.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         storm.weather.loss = Chance::NEVER;
         storm.weather.duplication = Chance::NEVER;
         storm.plan.faults.retain_mut(|scheduled| restrict_to_nodes(&mut scheduled.fault));
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         Duration::from_micros(self.duration.0 + self.recovery.0) + Duration::from_secs(30)
     }
 
     /// Also judges the outputs here, as a check of the fault-free phase. The checkers demand convergence, so a run
     /// may be shrunk only by removing faults, not by dropping messages.
     fn recover(&self, sim: &mut Sim<Self::Node>, done: &mut dyn FnMut(&Sim<Self::Node>) -> bool) {
-        if sim.must_reach(Self::GOAL, self.patience(), done)
+        if sim.must_reach(Self::GOAL, self.liveness_timeout(), done)
             && let Judgement::Broken(violation) = self.judge(sim.outputs())
         {
             sim.violate(violation);

@@ -129,7 +129,7 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
     }
 
     /// Removes the clock faults of the quorum store, which assumes correct clocks.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         if Self::STORE == Protocol::Quorum {
             storm.plan.faults.retain(|scheduled| !matches!(scheduled.fault, Fault::Clock { .. }));
         }
@@ -154,7 +154,7 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
         });
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         DEADLINE
     }
 

@@ -90,7 +90,7 @@ impl Setup for Roles {
         }
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         DEADLINE
     }
 

@@ -151,7 +151,7 @@ impl<const INDEX: usize> Setup for ProtocolSetup<INDEX> {
 
     /// Shortens slow syncs. They continue after the faults have stopped, and a timeout that grows linearly would
     /// take many seconds to exceed them.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         if storm.sync_delay != Delay::NONE {
             storm.sync_delay = Delay::Uniform { min_us: 100, max_us: 4_000 };
         }
@@ -174,7 +174,7 @@ impl<const INDEX: usize> Setup for ProtocolSetup<INDEX> {
     }
 
     /// The last step of [`recover`](Self::recover) has this limit.
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         CATCH_UP
     }
 

@@ -97,7 +97,7 @@ async fn bind_nodes(traces: Option<&Path>) -> Vec<(Options, Bound)> {
             traces: traces.map(Path::to_owned),
             delay: Delay::NONE,
             halt_after: None,
-            tell_of: None,
+            watched_message: None,
         };
         nodes.push((options, bound));
     }

@@ -144,9 +144,7 @@ pub use simnet_core::{
     storage, swarm, text, this_test, topology, trace, transactions,
 };
 #[doc(hidden)]
-pub use simnet_core::{
-    WorldKind, determinism, explorer, labels::LabeledTrace, nearest, scenario, shard, shrink,
-};
+pub use simnet_core::{WorldKind, determinism, explorer, nearest, scenario, shard, shrink};
 #[cfg(feature = "checked")]
 #[doc(inline)]
 pub use simnet_core::{checked, renamed};
@@ -164,7 +162,3 @@ pub use simnet_shell::local;
 #[cfg(feature = "lab")]
 #[doc(hidden)]
 pub use simnet_shell::test_kit;
-
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use simnet_core::{DiskFate, Happening, Marks, Weather};

@@ -33,7 +33,7 @@ pub struct Arguments {
     #[arg(long, value_enum, default_value_t = Service::Factorial)]
     service: Service,
     /// How long to wait for the connection, and for each reply.
-    #[arg(long, alias = "patience", default_value = "5s", value_parser = positive_duration)]
+    #[arg(long, default_value = "5s", value_parser = positive_duration)]
     timeout: Micros,
     /// UDP only: the maximum number of times to send each request. The attempts share the timeout equally.
     #[arg(long, default_value_t = DEFAULT_TRIES, value_parser = clap::value_parser!(u32).range(1..))]

@@ -34,7 +34,7 @@ pub struct Arguments {
     #[arg(long, default_value_t = DEFAULT_BACKLOG, value_parser = clap::value_parser!(i32).range(1..))]
     backlog: i32,
     /// TCP only: how long a connection may be idle before the server closes it.
-    #[arg(long, alias = "patience", default_value_t = DEFAULT_TIMEOUT, value_parser = positive_duration)]
+    #[arg(long, default_value_t = DEFAULT_TIMEOUT, value_parser = positive_duration)]
     timeout: Micros,
 }
 

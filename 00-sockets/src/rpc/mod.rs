@@ -23,7 +23,6 @@ pub mod rules;
 pub mod server;
 pub mod setup;
 
-pub use crate::deprecated::rpc::*;
 pub use call::{Answer, Call};
 pub use client::Client;
 pub use node::{Message, Node, Output, Timer, View};

@@ -42,7 +42,7 @@ pub enum Role {
         #[arg(long, default_value_t = 10)]
         requests: u32,
         /// The timeout for connecting and for each reply.
-        #[arg(long, alias = "patience", default_value = "5s")]
+        #[arg(long, default_value = "5s")]
         timeout: Micros,
     },
 }

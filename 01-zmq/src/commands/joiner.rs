@@ -40,7 +40,7 @@ pub enum Role {
         #[arg(short, long, default_value_t = 10)]
         messages: u64,
         /// The timeout for each wait.
-        #[arg(long, alias = "patience", default_value = "60s")]
+        #[arg(long, default_value = "60s")]
         timeout: simnet::delay::Micros,
     },
     /// Run a subscriber that waits until the publisher confirms its subscription.

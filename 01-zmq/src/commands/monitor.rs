@@ -37,7 +37,7 @@ pub struct Arguments {
     #[arg(long)]
     events: Option<usize>,
     /// The timeout for connecting.
-    #[arg(long, alias = "patience", default_value_t = DEFAULT_TIMEOUT)]
+    #[arg(long, default_value_t = DEFAULT_TIMEOUT)]
     timeout: Micros,
 }
 

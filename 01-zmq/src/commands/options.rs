@@ -116,7 +116,7 @@ pub fn require_distinct(endpoints: &[impl AsRef<str>], flags: &str) -> Result<()
 #[derive(Args)]
 pub struct Timeout {
     /// The timeout for connecting and for each later wait.
-    #[arg(long, alias = "patience", default_value_t = DEFAULT_TIMEOUT)]
+    #[arg(long, default_value_t = DEFAULT_TIMEOUT)]
     pub timeout: Micros,
 }
 

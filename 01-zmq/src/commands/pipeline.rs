@@ -68,13 +68,13 @@ pub struct Source {
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     tasks: u32,
     /// The maximum duration of a task, in milliseconds or with a unit.
-    #[arg(long, alias = "longest", default_value_t = 100, value_name = "MS", value_parser = duration_flag::whole_millis::<u32>(1..=60_000))]
+    #[arg(long, default_value_t = 100, value_name = "MS", value_parser = duration_flag::whole_millis::<u32>(1..=60_000))]
     max_task_ms: u32,
     /// The seed for the task durations, also used as the batch number (decimal or 0x…).
     #[arg(long, value_parser = parse_seed, default_value_t = DEFAULT_SEED)]
     seed: u64,
     /// The timeout for connecting to the sink and for waiting for the workers.
-    #[arg(long, alias = "patience", default_value = "60s")]
+    #[arg(long, default_value = "60s")]
     timeout: Micros,
 }
 
@@ -94,7 +94,7 @@ pub struct Worker {
     batches: Option<u64>,
     /// The timeout for the first connection. After a source exits, the worker waits for the next one
     /// indefinitely.
-    #[arg(long, alias = "patience", default_value = "60s")]
+    #[arg(long, default_value = "60s")]
     timeout: Micros,
 }
 
@@ -107,7 +107,7 @@ pub struct Sink {
     #[arg(long)]
     bind: Option<String>,
     /// The timeout for each message.
-    #[arg(long, alias = "patience", default_value = "60s")]
+    #[arg(long, default_value = "60s")]
     timeout: Micros,
 }
 

@@ -45,7 +45,7 @@ pub enum Role {
         #[arg(short, long, default_value_t = 10)]
         iters: u64,
         /// The timeout of each try.
-        #[arg(long, alias = "patience", default_value = "1s")]
+        #[arg(long, default_value = "1s")]
         timeout: Micros,
         /// The maximum number of tries per request.
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]

@@ -38,7 +38,7 @@ pub enum Role {
         #[command(flatten)]
         reports: Reports,
         /// The timeout for connecting.
-        #[arg(long, alias = "patience", default_value = "5s")]
+        #[arg(long, default_value = "5s")]
         timeout: Micros,
     },
     /// Subscribe to a zip code prefix through a proxy, and print the average temperature.

@@ -90,7 +90,7 @@ pub struct SubscriberArgs {
     #[arg(long, default_value_t = 10)]
     readings: u64,
     /// The timeout for connecting and for each reading.
-    #[arg(long, alias = "patience", default_value = "30s")]
+    #[arg(long, default_value = "30s")]
     timeout: Micros,
 }
 

@@ -81,7 +81,7 @@ pub struct Wanted {
     #[arg(default_value = "10001")]
     pub zip: String,
     /// The timeout for connecting and for each report.
-    #[arg(long, alias = "patience", default_value = "30s")]
+    #[arg(long, default_value = "30s")]
     pub timeout: Micros,
 }
 

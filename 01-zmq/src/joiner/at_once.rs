@@ -1,7 +1,5 @@
 //! Demonstrates the slow joiner problem with a publisher that does not wait for its subscriber. Provided code.
 
-pub use crate::deprecated::at_once::*;
-
 use crate::attach;
 use crate::endpoint;
 use anyhow::{Context, Result, anyhow};

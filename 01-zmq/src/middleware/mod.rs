@@ -41,5 +41,3 @@ pub mod shell;
 pub mod stub;
 pub mod topic;
 pub mod turn;
-
-pub use crate::deprecated::middleware::*;

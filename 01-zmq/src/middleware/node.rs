@@ -3,8 +3,6 @@
 //! A node does the work that ZeroMQ's sockets would do: it stores subscriptions, and sends one copy of a
 //! publication to each subscriber. The port of an endpoint holds the node's ID.
 
-pub use crate::deprecated::node::*;
-
 use super::application::State;
 use super::discovery::{Client, Discovery};
 use super::message::{Answered, Asked, Content, Publication, Request, Response, Role};

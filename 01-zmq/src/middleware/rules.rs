@@ -3,8 +3,6 @@
 //! The monitor keeps its own counts from the messages and outputs that it observes, so it does not rely on
 //! the nodes' state.
 
-pub use crate::deprecated::rules::*;
-
 use super::discovery::Expected;
 use super::message::{Content, Registrant, Request, Response, Role};
 use super::node::{Message, Node};

@@ -1,7 +1,5 @@
 //! Defines complete runs of the middleware: the nodes, the faults and the goal. Provided code.
 
-pub use crate::deprecated::setup::*;
-
 use super::application::{Publisher, Subscriber};
 use super::config::Dissemination;
 use super::discovery::{Discovery, Expected};
@@ -266,11 +264,11 @@ impl Setup for Roles {
     }
 
     /// Removes clock faults, because they only change the measured latencies, which no invariant checks.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         storm.plan.faults.retain(|scheduled| scheduled.fault.kind() != "clock");
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         // Each step of the protocol, such as registering or subscribing, gets time for 5 retransmissions.
         const ALLOWED_STEPS: u32 = 12;
         let per_step = Duration::from(self.resend) * 5 + Duration::from_millis(100);

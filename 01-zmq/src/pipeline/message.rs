@@ -1,8 +1,6 @@
 //! The pipeline's messages. Each is one text frame of space-separated fields, and includes its batch number
 //! so that leftovers of an earlier batch can be recognized. Provided code.
 
-pub use crate::deprecated::pipeline_message::*;
-
 use std::fmt;
 use std::str::FromStr;
 use thiserror::Error;

@@ -7,7 +7,6 @@
 use super::Guard;
 use simnet::local::zmtp::{Head, MORE, Part, Reader};
 
-pub use crate::deprecated::lengths::*;
 pub use simnet::local::zmtp::ZmtpError as GateError;
 
 /// The maximum total size of a message's frames, in bytes.

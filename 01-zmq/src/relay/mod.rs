@@ -37,7 +37,6 @@ pub mod subscribed;
 mod watched;
 pub mod wire;
 
-pub use crate::deprecated::relay::*;
 #[doc(hidden)]
 pub use dead_hosts::{dead_host_note, with_dead_host_note};
 pub use inbound::Inbound;

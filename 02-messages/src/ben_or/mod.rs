@@ -34,7 +34,6 @@ pub mod rules;
 pub mod setup;
 pub mod standstill;
 
-pub use crate::deprecated::ben_or::*;
 pub use message::{Bit, Coin, Message, Output};
 pub use process::{BenOr, View};
 pub use setup::{MAX_PROCESSES, Roles};

@@ -29,7 +29,7 @@ pub const TERMINATION: &str =
     "(BO7) termination: if at most f processes crash and no message is lost, all others decide";
 
 /// Coverage goals that the monitor records. A test can require that its seeds reach them.
-pub mod situation {
+pub mod coverage_goal {
     /// None of the proposals that a process received had a value, so it chose its next preference at random.
     pub const FLIPPED: &str = "a process flips its coin";
     /// Between 1 and *f* of the received proposals had a value: enough to adopt it, but too few to decide it.
@@ -145,10 +145,10 @@ impl Invariants {
         }
 
         if round == 3 {
-            coverage.reach(situation::THIRD_ROUND);
+            coverage.reach(coverage_goal::THIRD_ROUND);
         }
         if round > 1 && self.reports.find_opposite(round, round, value).is_some() {
-            coverage.reach(situation::SPLIT);
+            coverage.reach(coverage_goal::SPLIT);
         }
         self.reports.send(round, from, Some(value));
         Ok(())
@@ -176,11 +176,11 @@ impl Invariants {
 
         let proposing = values.iter().flatten().count();
         if proposing == 0 {
-            coverage.reach(situation::FLIPPED);
+            coverage.reach(coverage_goal::FLIPPED);
             return Ok(());
         }
         if proposing <= self.faulty {
-            coverage.reach(situation::ADOPTED);
+            coverage.reach(coverage_goal::ADOPTED);
         }
 
         // If the proposals without a value form a quorum, the process may have used only those, and flipped.
@@ -311,7 +311,7 @@ impl Invariants {
         }
 
         if self.decided.values().any(|decided| decided.round != round) {
-            coverage.reach(situation::NOT_TOGETHER);
+            coverage.reach(coverage_goal::NOT_TOGETHER);
         }
         self.decided.insert(node, output);
         Ok(())
@@ -356,8 +356,8 @@ impl Monitor<BenOr> for Invariants {
                 };
                 phase.received.insert((round, to, from), value);
                 match nodes.process(to) {
-                    Some(process) if round > process.round => coverage.reach(situation::AHEAD),
-                    Some(process) if round < process.round => coverage.reach(situation::BEHIND),
+                    Some(process) if round > process.round => coverage.reach(coverage_goal::AHEAD),
+                    Some(process) if round < process.round => coverage.reach(coverage_goal::BEHIND),
                     _ => {}
                 }
                 Ok(())

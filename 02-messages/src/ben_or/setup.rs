@@ -3,7 +3,6 @@
 use super::message::{Bit, Coin};
 use super::process::BenOr;
 use super::rules::{Invariants, TERMINATION};
-pub use crate::deprecated::ben_or_setup::*;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::delay::Micros;
@@ -183,11 +182,11 @@ impl Setup for Roles {
         }
     }
 
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         restrict_to_failure_model(storm, self.faulty());
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         // A round takes at most 20 ms in the fault-free phase, so this allows 100 rounds.
         Duration::from_secs(2)
     }

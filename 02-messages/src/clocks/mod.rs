@@ -19,7 +19,6 @@ pub mod rules;
 pub mod setup;
 pub mod vector;
 
-pub use crate::deprecated::clocks::*;
 pub use gossip::{Event, Gossip, Message, Stamps};
 pub use lamport::{LamportClock, Stamp};
 pub use rules::ClockConditions;

@@ -19,7 +19,7 @@ pub const VECTORS: &str = "(C3) a happened before b if and only if V(a) < V(b)";
 const RECENT_EVENTS: usize = 256;
 
 /// Coverage goals that the monitor records. A test can require that its seeds reach them.
-pub mod situation {
+pub mod coverage_goal {
     /// Neither of two events happened before the other.
     pub const CONCURRENT: &str = "two events are concurrent";
     /// A counterexample to the converse of the clock condition.
@@ -100,12 +100,12 @@ impl ClockConditions {
             let a = &self.events[index];
             let is_before = b.before.get(&a.process).is_some_and(|last| index <= *last);
             if !is_before {
-                coverage.reach(situation::CONCURRENT);
+                coverage.reach(coverage_goal::CONCURRENT);
             }
             if a.at.lamport.time == b.at.lamport.time {
-                coverage.reach(situation::TIE);
+                coverage.reach(coverage_goal::TIE);
             } else if !is_before {
-                coverage.reach(situation::ORDERED_THOUGH_CONCURRENT);
+                coverage.reach(coverage_goal::ORDERED_THOUGH_CONCURRENT);
             }
             if let Some((rule, expected)) = violated_invariant(&a.at, &b.at, is_before) {
                 let got = format!("a at {}; b at {}", a.describe(nodes), b.describe(nodes));
@@ -123,13 +123,13 @@ impl ClockConditions {
             None => 0,
         };
         if sent.at.lamport.time > receiver_time {
-            coverage.reach(situation::AHEAD);
+            coverage.reach(coverage_goal::AHEAD);
         } else {
-            coverage.reach(situation::BEHIND);
+            coverage.reach(coverage_goal::BEHIND);
         }
 
         if sent.before.keys().any(|third| *third != process && *third != sent.process) {
-            coverage.reach(situation::HEARSAY);
+            coverage.reach(coverage_goal::HEARSAY);
         }
     }
 }

@@ -84,7 +84,7 @@ impl Setup for Roles {
         Swarm { messages: vec!["Gossip".into()], ..Swarm::default() }
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         Duration::from_micros(self.pace.0) * (self.actions + 1) + Duration::from_secs(1)
     }
 

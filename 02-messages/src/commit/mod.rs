@@ -36,7 +36,6 @@ pub mod participant;
 pub mod rules;
 pub mod setup;
 
-pub use crate::deprecated::commit::*;
 pub use message::{Decision, Message, Output, Timer, Vote};
 pub use node::{Node, View};
 pub use setup::Roles;

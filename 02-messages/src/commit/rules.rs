@@ -27,7 +27,7 @@ pub const ONCE: &str =
     "(E8) a transaction starts only once: after a crash, it is aborted unless the log records a commit";
 
 /// Coverage goals that the monitor records. A test can require that its seeds reach them.
-pub mod situation {
+pub mod coverage_goal {
     /// A participant crashed between its vote and the decision.
     pub const RESTART_IN_DOUBT: &str = "a participant restarts in doubt";
     /// The coordinator crashed without a commit record in its log.
@@ -162,9 +162,9 @@ impl Invariants {
 
         self.records[node.index()].decided = Some(decision);
         match (node == self.coordinator, decision) {
-            (true, Decision::Commit) => coverage.reach(situation::COMMITTED),
-            (true, Decision::Abort) if missing.is_empty() => coverage.reach(situation::YES_IN_VAIN),
-            (false, Decision::Abort) if !voted_yes => coverage.reach(situation::ABORTED_ALONE),
+            (true, Decision::Commit) => coverage.reach(coverage_goal::COMMITTED),
+            (true, Decision::Abort) if missing.is_empty() => coverage.reach(coverage_goal::YES_IN_VAIN),
+            (false, Decision::Abort) if !voted_yes => coverage.reach(coverage_goal::ABORTED_ALONE),
             _ => {}
         }
         Ok(())
@@ -248,12 +248,12 @@ impl Invariants {
                     return Err(Violation::new(MEMORY, expected, got));
                 }
                 if in_doubt {
-                    coverage.reach(situation::RESTART_IN_DOUBT);
+                    coverage.reach(coverage_goal::RESTART_IN_DOUBT);
                 }
             }
             View::Coordinator { .. } => match decision {
-                Some(Decision::Commit) => coverage.reach(situation::COMMITTED_RESTART),
-                Some(Decision::Abort) => coverage.reach(situation::PRESUMED_ABORT),
+                Some(Decision::Commit) => coverage.reach(coverage_goal::COMMITTED_RESTART),
+                Some(Decision::Abort) => coverage.reach(coverage_goal::PRESUMED_ABORT),
                 None if self.crashed_after_begin => {
                     let expected = format!("{name} recovers a commit from the log, or else presumes abort");
                     return Err(Violation::new(ONCE, expected, got()));
@@ -277,7 +277,7 @@ impl Invariants {
             Message::Decided(decision) => {
                 self.records[to.index()].received_decision[*decision as usize] = true;
                 if view.is_some_and(|view| view.is_in_doubt()) && from != self.coordinator {
-                    coverage.reach(situation::TOLD_BY_PEER);
+                    coverage.reach(coverage_goal::TOLD_BY_PEER);
                 }
             }
             Message::Yes if to == self.coordinator => {
@@ -285,7 +285,7 @@ impl Invariants {
                     self.records[from.index()].counted = true;
                 }
                 if self.records[to.index()].decided_since_start == Some(Decision::Abort) {
-                    coverage.reach(situation::LATE_YES);
+                    coverage.reach(coverage_goal::LATE_YES);
                 }
             }
             _ => {}

@@ -146,7 +146,7 @@ impl Setup for Roles {
         }
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         // Allow time for all 3 timers to expire several times, because a participant that missed the decision
         // must wait for a timer before it aborts or asks for the decision.
         (self.pace().resend + self.pace().give_up + self.pace().ask) * 3 + Duration::from_millis(100)

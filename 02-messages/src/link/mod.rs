@@ -34,6 +34,5 @@ pub mod sender;
 pub mod setup;
 mod text;
 
-pub use crate::deprecated::link::*;
 pub use message::{Message, Output, Settings, Timer};
 pub use node::{Node, View};

@@ -17,7 +17,7 @@ pub const WINDOW: &str = "(B2) at most one window of segments is in flight";
 pub const ACKNOWLEDGED: &str = "(B3) the receiver acknowledges only segments that have arrived";
 
 /// Coverage goals that the monitor records. A test can require that its seeds reach them.
-pub mod situation {
+pub mod coverage_goal {
     /// Sequence number 0 follows the largest sequence number.
     pub const WRAPPED: &str = "the sequence numbers wrap around";
     /// The receiver has to buffer a segment.
@@ -98,18 +98,18 @@ impl Invariants {
         }
 
         if index < self.sent {
-            coverage.reach(situation::RESENT);
+            coverage.reach(coverage_goal::RESENT);
         } else if index > self.sent {
             let expected = format!("{name} gives its next new segment the number {}", self.number(self.sent));
             return Err(Violation::new(WINDOW, expected, format!("{name} sends segment {number}")));
         } else {
             self.sent += 1;
             if self.sent > 1 && number == 0 {
-                coverage.reach(situation::WRAPPED);
+                coverage.reach(coverage_goal::WRAPPED);
             }
         }
         if in_flight == window {
-            coverage.reach(situation::FULL);
+            coverage.reach(coverage_goal::FULL);
         }
         Ok(())
     }
@@ -119,13 +119,13 @@ impl Invariants {
         let index = self.stream_index(number, self.contiguous);
         let is_in_window = index < self.contiguous + u64::from(self.settings.window);
         if !is_in_window || self.early.contains(&index) {
-            coverage.reach(situation::AGAIN);
+            coverage.reach(coverage_goal::AGAIN);
             return;
         }
 
         self.early.insert(index);
         if index > self.contiguous {
-            coverage.reach(situation::EARLY);
+            coverage.reach(coverage_goal::EARLY);
         }
         while self.early.remove(&self.contiguous) {
             self.contiguous += 1;
@@ -165,11 +165,11 @@ impl Invariants {
         if index <= self.sent {
             self.acknowledged = index;
             if self.acknowledged == self.sent && self.delivered == self.messages.len() {
-                coverage.reach(situation::KNOWN);
+                coverage.reach(coverage_goal::KNOWN);
             }
         } else {
             // Sequence numbers wrap around, so a stale `next` appears to be beyond everything sent.
-            coverage.reach(situation::OLD_ACK);
+            coverage.reach(coverage_goal::OLD_ACK);
         }
     }
 
@@ -197,7 +197,7 @@ impl Invariants {
         }
         self.delivered += 1;
         if message.len() > self.settings.fragment {
-            coverage.reach(situation::JOINED);
+            coverage.reach(coverage_goal::JOINED);
         }
         Ok(())
     }

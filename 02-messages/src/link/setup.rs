@@ -5,7 +5,7 @@ use super::message::Settings;
 use super::node::{Node, View};
 use super::number::largest_window;
 use super::receiver::Receiver;
-use super::rules::{Invariants, situation};
+use super::rules::{Invariants, coverage_goal};
 use super::sender::Sender;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -112,7 +112,7 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_b_carries_everything_through_any_storm";
     const GOAL: &'static str = "(B4) once the network recovers, every message is delivered and acknowledged";
 
-    const SETTLED: Option<&'static str> = Some(situation::KNOWN);
+    const SETTLED: Option<&'static str> = Some(coverage_goal::KNOWN);
 
     // The link provides reliability itself, so it runs directly on datagrams.
     const TRANSPORT: TransportKind = TransportKind::Datagram;
@@ -175,7 +175,7 @@ impl Setup for Roles {
         Swarm { messages: ["Segment", "Ack"].map(Into::into).to_vec(), ..Swarm::default() }
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         // In the worst case, the sender starts at the maximum timeout and needs one round trip per segment.
         let segments = self.messages * (self.longest_message.div_ceil(self.fragment) as u64 + 1);
         Duration::from(self.longest) * 2 + Duration::from_millis(25) * segments as u32

@@ -16,6 +16,5 @@ pub mod process;
 pub mod rules;
 pub mod setup;
 
-pub use crate::deprecated::mutex::*;
 pub use process::{Message, Mutex, Output, Pace, Timer, View};
 pub use rules::Exclusion;

@@ -20,7 +20,7 @@ pub const LIVENESS: &str =
     "(C7) if every process that is granted the resource releases it, every request is granted";
 
 /// Coverage goals that the monitor records. A test can require that its seeds reach them.
-pub mod situation {
+pub mod coverage_goal {
     /// At least 3 requests are pending or granted at the same time.
     pub const CONTENDED: &str = "three processes want the resource at once";
     /// The process ID has to break a tie.
@@ -72,7 +72,7 @@ impl Exclusion {
             if !self.received.contains(&(node, *other)) {
                 continue;
             }
-            coverage.reach(situation::KNOWING);
+            coverage.reach(coverage_goal::KNOWING);
             if request < *other {
                 let name = nodes.name(node);
                 let other = show(*other);
@@ -84,12 +84,12 @@ impl Exclusion {
         }
 
         if self.waiting.iter().any(|other| other.time == request.time) {
-            coverage.reach(situation::TIE);
+            coverage.reach(coverage_goal::TIE);
         }
         self.waiting.push(request);
         let contenders = self.waiting.len() + usize::from(self.holder.is_some());
         if contenders >= 3 {
-            coverage.reach(situation::CONTENDED);
+            coverage.reach(coverage_goal::CONTENDED);
         }
         Ok(())
     }
@@ -127,7 +127,7 @@ impl Exclusion {
         }
 
         if index > 0 {
-            coverage.reach(situation::OVERTAKEN);
+            coverage.reach(coverage_goal::OVERTAKEN);
         }
         self.waiting.remove(index);
         self.holder = Some(node);

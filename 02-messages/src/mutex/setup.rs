@@ -92,16 +92,16 @@ impl Setup for Roles {
         Swarm::default()
     }
 
-    fn weather() -> NetworkConditions {
+    fn default_network() -> NetworkConditions {
         reliable_fifo()
     }
 
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         keep_links_reliable(storm);
     }
 
     /// Allows each request its idle time and holding time, plus 1 second for its messages.
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         let per_request = Duration::from_micros(self.think.0 + self.hold.0) + Duration::from_secs(1);
         per_request * u32::try_from(self.total_requests() + 1).unwrap_or(u32::MAX)
     }

@@ -25,7 +25,6 @@ pub mod recording;
 pub mod rules;
 pub mod setup;
 
-pub use crate::deprecated::snapshot::*;
 pub use bank::{Bank, Transfer};
 pub use computation::{Computation, Global, SnapshotId};
 pub use diffusing::{Diffusing, Work};

@@ -29,7 +29,7 @@ pub const NO_FALSE_CLAIM: &str = "(D6) termination is announced only if the comp
 pub const CLAIMED: &str = "(D7) once the computation has terminated, the initiator announces it";
 
 /// Coverage goals that the monitors record. A test can require that its seeds reach them.
-pub mod situation {
+pub mod coverage_goal {
     /// A message was in flight across the cut.
     pub const IN_CHANNEL: &str = "a snapshot records a message in a channel";
     /// One message may belong to the channel states of several snapshots.
@@ -172,7 +172,7 @@ impl<C: Computation> Cuts<C> {
             self.check_part(snapshot, *receiver, part, coverage)?;
         }
         if !self.occurred(snapshot) {
-            coverage.reach(situation::NEVER_WAS);
+            coverage.reach(coverage_goal::NEVER_WAS);
         }
         Ok(())
     }
@@ -214,7 +214,7 @@ impl<C: Computation> Cuts<C> {
                 return Err(Violation::new(CHANNELS, expected, got));
             }
             if !recorded.is_empty() {
-                coverage.reach(situation::IN_CHANNEL);
+                coverage.reach(coverage_goal::IN_CHANNEL);
             }
         }
         Ok(())
@@ -251,7 +251,7 @@ impl<C: Computation> Monitor<Node<C>> for Cuts<C> {
                     received: received.clone(),
                 };
                 if nodes.process(*node).is_some_and(|process| process.view().recording.len() > 1) {
-                    coverage.reach(situation::CONCURRENT);
+                    coverage.reach(coverage_goal::CONCURRENT);
                 }
                 self.recorded(*snapshot, *node, cut)
             }
@@ -320,10 +320,10 @@ impl Monitor<Node<Diffusing>> for Termination {
                 let is_any_active = global.states().any(|work| *work > 0);
                 let has_work_in_channels = global.in_channels().next().is_some();
                 if !is_any_active && has_work_in_channels {
-                    coverage.reach(situation::ONLY_CHANNELS);
+                    coverage.reach(coverage_goal::ONLY_CHANNELS);
                 }
                 if (is_any_active || has_work_in_channels) && unfinished(nodes).is_none() {
-                    coverage.reach(situation::TOO_EARLY);
+                    coverage.reach(coverage_goal::TOO_EARLY);
                 }
             }
             MonitorEvent::Output { output: Output::Terminated(snapshot), .. } => {

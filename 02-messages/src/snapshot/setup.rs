@@ -144,15 +144,15 @@ impl Setup for BankRoles {
         Swarm::default()
     }
 
-    fn weather() -> NetworkConditions {
+    fn default_network() -> NetworkConditions {
         reliable_fifo()
     }
 
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         keep_links_reliable(storm);
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         let turns = Duration::from_micros(self.turn.0) * (self.transfers + 1);
         turns + Duration::from_micros(self.pause.0) * (self.snapshots + 1) + Duration::from_secs(10)
     }
@@ -268,17 +268,17 @@ impl Setup for DiffusingRoles {
         Swarm::default()
     }
 
-    fn weather() -> NetworkConditions {
+    fn default_network() -> NetworkConditions {
         reliable_fifo()
     }
 
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         keep_links_reliable(storm);
     }
 
     /// Allows for the worst case, in which the work units run sequentially and each is first sent to another
     /// process.
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         let unit = Duration::from_micros(self.turn.0) + Duration::from_millis(100);
         unit * (self.work + 1) + Duration::from_micros(self.pause.0) * 2 + Duration::from_secs(10)
     }

@@ -1,6 +1,5 @@
 //! The ungraded tests. They form one binary, so that they are linked once and can all run in parallel.
 
-mod deprecated;
 mod determinism;
 mod handout;
 mod program;

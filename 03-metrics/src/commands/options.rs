@@ -157,7 +157,7 @@ pub struct Sending {
     #[arg(long, default_value_t = 5000)]
     batch: usize,
     /// The timeout of one request.
-    #[arg(long, alias = "request", default_value = "10s")]
+    #[arg(long, default_value = "10s")]
     request_timeout: Micros,
     /// How long the server may keep acknowledged points only in memory. Lines stay in the spool this long, so
     /// that they can be resent after a server crash, and shutdown waits for them. VictoriaMetrics needs up to
@@ -165,7 +165,7 @@ pub struct Sending {
     #[arg(long, default_value = "20s")]
     settle: Micros,
     /// The maximum backoff between two attempts.
-    #[arg(long, alias = "pause", default_value = "30s")]
+    #[arg(long, default_value = "30s")]
     max_backoff: Micros,
 }
 
@@ -217,7 +217,7 @@ pub struct Sinks {
     #[arg(long, default_value_t = DEFAULT_CAPACITY, value_parser = clap::value_parser!(u32).range(1..=MAX_CAPACITY))]
     capacity: u32,
     /// How long to keep delivering at shutdown. Points that have not settled by then stay in the spool.
-    #[arg(long, alias = "finish", default_value_t = DEFAULT_FINISH_TIMEOUT)]
+    #[arg(long, default_value_t = DEFAULT_FINISH_TIMEOUT)]
     finish_timeout: Micros,
 }
 

@@ -64,7 +64,7 @@ pub struct Arguments {
     #[arg(long, default_value_t = 1)]
     subscribers: usize,
     /// The timeout for each wait on a subscriber.
-    #[arg(long, alias = "patience", default_value = "60s")]
+    #[arg(long, default_value = "60s")]
     timeout: Micros,
     #[command(flatten)]
     sinks: Sinks,

@@ -73,7 +73,7 @@ pub struct Arguments {
     #[arg(long)]
     json: bool,
     /// The timeout of a database query.
-    #[arg(long, alias = "patience", default_value_t = DEFAULT_TIMEOUT)]
+    #[arg(long, default_value_t = DEFAULT_TIMEOUT)]
     timeout: Micros,
     #[command(flatten)]
     database: Database,

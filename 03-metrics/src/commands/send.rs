@@ -39,7 +39,7 @@ pub struct Arguments {
     #[arg(long)]
     json: bool,
     /// Give up after this long.
-    #[arg(long, alias = "patience", default_value = "60s")]
+    #[arg(long, default_value = "60s")]
     timeout: Micros,
 }
 

@@ -15,7 +15,7 @@ pub struct Arguments {
     #[command(flatten)]
     database: Database,
     /// The timeout of each request.
-    #[arg(long, alias = "patience", default_value = "5s")]
+    #[arg(long, default_value = "5s")]
     timeout: Micros,
 }
 

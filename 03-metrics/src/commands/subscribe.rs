@@ -58,7 +58,7 @@ pub struct Arguments {
     #[arg(long)]
     estimate: bool,
     /// The timeout for each wait on the publisher.
-    #[arg(long, alias = "patience", default_value = "30s")]
+    #[arg(long, default_value = "30s")]
     timeout: Micros,
     #[command(flatten)]
     sinks: Sinks,

@@ -20,8 +20,6 @@ use std::io::{self, Read};
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 
-pub use crate::deprecated::ask::*;
-
 /// The server's messages are truncated to this many characters.
 const MAX_MESSAGE_CHARS: usize = 300;
 

@@ -14,8 +14,6 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use thiserror::Error;
 
-pub use crate::deprecated::connection::*;
-
 /// [`Connection::ask`] reads at most this much of a response body.
 pub(crate) const MAX_BODY_BYTES: u64 = 64 * 1024;
 /// [`Connection::lines`] splits lines that are longer than this.

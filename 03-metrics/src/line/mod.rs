@@ -38,7 +38,6 @@ pub mod precision;
 mod parse;
 mod write;
 
-pub use crate::deprecated::line::*;
 pub use parse::{parse, parse_in};
 pub use precision::Precision;
 pub use write::{write, write_in};

@@ -45,7 +45,7 @@ pub struct Arguments {
     #[arg(long, default_value_t = 0)]
     subscribers: usize,
     /// How long to wait for subscribers to connect, or for a slow subscriber to read.
-    #[arg(long, alias = "patience", default_value = "60s")]
+    #[arg(long, default_value = "60s")]
     timeout: Micros,
     /// Do not print a line for each sample.
     #[arg(short, long)]

@@ -21,7 +21,7 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE")]
     schema: Option<PathBuf>,
     /// The maximum size of the buffer, in bytes.
-    #[arg(long, alias = "longest", default_value_t = Limits::default().longest)]
+    #[arg(long, default_value_t = Limits::default().longest)]
     max_bytes: usize,
 }
 

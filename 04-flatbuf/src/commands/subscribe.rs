@@ -40,10 +40,10 @@ pub struct Arguments {
     #[arg(short, long, default_value_t = PORT)]
     port: u16,
     /// The maximum size of a message, in bytes. A larger message is rejected without being buffered in full.
-    #[arg(long, alias = "longest", default_value_t = Limits::default().longest)]
+    #[arg(long, default_value_t = Limits::default().longest)]
     max_bytes: usize,
     /// How long to wait for the connection to the publisher, and for each sample.
-    #[arg(long, alias = "patience", default_value = "60s")]
+    #[arg(long, default_value = "60s")]
     timeout: Micros,
     /// Write a metrics point for each sample to this file, which lab 03's `metrics report FILE` can read.
     #[arg(long, value_name = "FILE")]

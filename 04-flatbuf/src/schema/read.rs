@@ -3,7 +3,6 @@
 
 use super::generated as flat;
 use super::{Enum, EnumValue, Field, Object, Scalar, Schema, Type, WhenAbsent};
-pub use crate::deprecated::schema_read::*;
 use crate::limits::{Limits, Refusal, SMALLEST_TABLE};
 use flatbuffers::{VerifierOptions, root_with_opts};
 use std::collections::{BTreeMap, BTreeSet};

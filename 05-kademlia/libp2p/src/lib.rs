@@ -1,5 +1,3 @@
 //! The practical of lab 05: a distributed hash table on libp2p. Your tasks are in [`node`]. Provided code.
 
-#[doc(hidden)]
-pub mod deprecated;
 pub mod node;

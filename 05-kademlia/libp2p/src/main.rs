@@ -7,8 +7,6 @@ mod rule;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, Parser, Subcommand};
-#[allow(unused_imports, reason = "only an older node.rs needs it")]
-use kademlia_libp2p::deprecated::OlderNode;
 use kademlia_libp2p::node::{Node, address};
 use libp2p::Multiaddr;
 use libp2p::multiaddr::Protocol;

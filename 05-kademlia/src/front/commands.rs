@@ -95,7 +95,7 @@ pub enum Command {
         #[arg(required = true)]
         topics: Vec<Topic>,
         /// Give up if a publisher is not found, or sends nothing, for this long
-        #[arg(long, alias = "within", default_value = "60s", value_name = "SECONDS", value_parser = duration_flag::seconds)]
+        #[arg(long, default_value = "60s", value_name = "SECONDS", value_parser = duration_flag::seconds)]
         timeout: Duration,
         #[command(flatten)]
         network_args: NetworkArgs,

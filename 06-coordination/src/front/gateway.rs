@@ -15,9 +15,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-#[allow(deprecated)]
-pub use crate::deprecated::gateway::*;
-
 /// The buffer space, in bytes, reserved for a reply that may be a long list or text. At this size, the buffer
 /// limits allow one such reply in flight per client and 8 in total, which bounds memory use however many
 /// clients send requests.

@@ -19,9 +19,6 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-#[allow(deprecated)]
-pub use crate::deprecated::serve::*;
-
 /// The connection id of the `ruok` command that the server is sent at startup, to detect when it is ready. No
 /// client connection has this id.
 const PROBE_CONNECTION: u64 = u64::MAX;

@@ -182,9 +182,6 @@ impl Traffic {
                         _ if line.starts_with("Latency") => {
                             let _ = writeln!(reply, "Latency min/avg/max: {min}/{average}/{max}");
                         }
-                        // Drop any client addresses (" /IP:PORT…") that a leader running an older release has
-                        // listed. This process's clients are listed above.
-                        _ if line.starts_with(" /") => {}
                         _ => reply += line,
                     }
                 }

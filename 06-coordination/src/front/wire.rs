@@ -14,9 +14,6 @@ use crate::request::{
     Zxid,
 };
 
-#[allow(deprecated)]
-pub use crate::deprecated::wire::*;
-
 /// The maximum size of a request body, in bytes. It is ZooKeeper's default for `jute.maxbuffer`.
 pub const MAX_REQUEST_BYTES: usize = 0xf_ffff;
 

@@ -3,7 +3,7 @@
 
 use clap::Parser;
 use coordination::front::{commands, serve};
-use coordination::rules::situation;
+use coordination::rules::coverage_goal;
 use coordination::setup::Roles;
 use simnet::lab::{Setup, TestCase};
 use simnet::random::Purpose;
@@ -30,7 +30,7 @@ fn recipes_end_after_storms_with_the_programs_timeouts() {
 
     Campaign::new(this_test!())
         .seeds(1_000)
-        .reaching(&[situation::EXPIRED, situation::SERVER_RESTART, situation::RECONNECTED])
+        .reaching(&[coverage_goal::EXPIRED, coverage_goal::SERVER_RESTART, coverage_goal::RECONNECTED])
         .run(|trial| {
             let random = &mut Random::new(trial.seed, Purpose::Swarm);
             let roles = Roles { tick: tick.into(), timeout: timeout.into(), ..Roles::draw(random) };

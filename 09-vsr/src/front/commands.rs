@@ -71,7 +71,7 @@ struct Server {
     id: usize,
     /// How many of the first servers in --members form the initial group; the others wait until GROUP adds
     /// them [default: all]
-    #[arg(long, alias = "founders", value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT")]
     initial_members: Option<usize>,
     /// The port for clients; servers use this port plus 10,000 among themselves [default: the port in
     /// --members]

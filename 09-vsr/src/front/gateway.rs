@@ -15,9 +15,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::net::TcpListener;
 
-#[allow(deprecated)]
-pub use crate::deprecated::gateway::*;
-
 /// The maximum length of a line in bytes, which also limits the size of a key and its value.
 pub const MAX_LINE_BYTES: usize = 1 << 20;
 /// The maximum number of client-ids whose replies are routed to one connection.

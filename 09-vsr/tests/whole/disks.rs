@@ -7,7 +7,7 @@ use simnet::{Campaign, DiskOutcome, Fault, NodeId, Observe, Solo, this_test};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use vsr::node::Sight;
-use vsr::rules::situation;
+use vsr::rules::coverage_goal;
 use vsr::setup::{Node, Output, Roles};
 use vsr::{Answer, ClientId, Configuration, Operation, Replica, Settings, Timer, View};
 
@@ -109,7 +109,7 @@ fn replica_with_a_lost_disk_rejoins_only_in_a_new_epoch() {
 
 #[test]
 fn wiped_replica_rejoins() {
-    Campaign::new(this_test!()).seeds(100).reaching(&[situation::RETURNED]).run(|trial| {
+    Campaign::new(this_test!()).seeds(100).reaching(&[coverage_goal::RETURNED]).run(|trial| {
         let roles = r#"{ "careful": true, "log_on_disk": true, "requests": 5 }"#;
         let setup: Roles = serde_json::from_str(roles).expect("the roles are valid");
         let mut test_case = TestCase::fault_free(setup);
@@ -128,7 +128,7 @@ fn wiped_replica_rejoins() {
 /// R1 loses its disk while R2 is down, and must not form a quorum with R3.
 #[test]
 fn wiped_replica_is_detected_by_a_peer_that_never_saw_it() {
-    Campaign::new(this_test!()).seeds(20).reaching(&[situation::RETURNED]).run(|trial| {
+    Campaign::new(this_test!()).seeds(20).reaching(&[coverage_goal::RETURNED]).run(|trial| {
         let roles = r#"{ "careful": true, "log_on_disk": true, "requests": 2000 }"#;
         let setup: Roles = serde_json::from_str(roles).expect("the roles are valid");
         let mut test_case = TestCase::fault_free(setup);

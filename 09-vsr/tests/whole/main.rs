@@ -4,7 +4,6 @@
 #[path = "../group/mod.rs"]
 mod group;
 
-mod deprecated;
 mod disks;
 mod epochs;
 mod limits;

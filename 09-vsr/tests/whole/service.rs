@@ -293,7 +293,7 @@ fn every_request_is_answered_correctly_in_a_storm() {
         let roles = roles(3);
         let swarm = roles.swarm();
         let mut storm = Swarm { nodes: swarm.crashing.clone(), length: STORM, ..swarm }.generate(&mut random);
-        roles.tame(&mut storm);
+        roles.restrict_faults(&mut storm);
 
         // The servers of a new group must start together, so the faults begin once it has formed.
         let mut service = Service::start(TestCase::fault_free(roles.clone()).begin(trial));

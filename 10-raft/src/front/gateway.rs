@@ -17,16 +17,11 @@ use tokio::sync::mpsc;
 const SMALL_REPLY_BYTES: usize = 256;
 
 /// Starts accepting client connections on `listener`, and returns the gateway that turns their requests into
-/// messages. `outside` is the node id that stands for all of these clients.
+/// messages, and a sender for further messages. They come from `outside`, the node id that stands for all clients.
 ///
 /// Its wire format has only the commands of [`Store`]. For another state machine, use
 /// [`Replicated`](crate::Replicated).
-pub fn open(listener: TcpListener, outside: NodeId) -> Gateway<Message<Store>> {
-    open_with_sender(listener, outside).0
-}
-
-/// Like [`open`], but also returns a sender whose messages reach the member from the node `outside`.
-pub fn open_with_sender(
+pub fn open(
     listener: TcpListener,
     outside: NodeId,
 ) -> (Gateway<Message<Store>>, mpsc::Sender<Message<Store>>) {

@@ -1,7 +1,6 @@
 //! The command language of `raft shell`: parses lines into requests, and formats replies. It does no I/O.
 //! Provided code.
 
-pub use crate::deprecated::line::*;
 use crate::message::{Ask, Change, Reply};
 use crate::store::{Command, Expected, Lease, MAX_LIST_BYTES, Op, Response, Store};
 use simnet::NodeId;

@@ -6,7 +6,6 @@
 //! | 4 | the request number, little-endian, which the reply echoes |
 //! | … | an [`Ask`](crate::Ask) or a [`Reply`](crate::Reply), encoded with postcard |
 
-pub use crate::deprecated::wire::*;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

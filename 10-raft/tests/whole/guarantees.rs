@@ -8,7 +8,7 @@ use simnet::test_kit::size;
 use raft::member::Member;
 use raft::message::{Appended, Ask, Change, Poll, Refusal, Reply};
 use raft::node::{Node, Notice, Output};
-use raft::rules::situation;
+use raft::rules::coverage_goal;
 use raft::sessions::Serial;
 use raft::setup::{self, storm_on_emptied_disks};
 use raft::store::Store;
@@ -418,7 +418,12 @@ fn force_new_cluster_works_again_after_a_start_without_it() {
 fn wiping_the_disks_of_a_minority_loses_no_data() {
     let campaign = Campaign::new(this_test!())
         .seeds(size(120, 600))
-        .reaching(&[situation::EMPTIED, situation::RENEWED, situation::RESTARTED, situation::SNAPSHOT])
+        .reaching(&[
+            coverage_goal::EMPTIED,
+            coverage_goal::RENEWED,
+            coverage_goal::RESTARTED,
+            coverage_goal::SNAPSHOT,
+        ])
         .firing(&["disk_wiped", "crash", "partition"]);
     setup::run(&campaign, &storm_on_emptied_disks);
 }

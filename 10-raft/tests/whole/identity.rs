@@ -173,7 +173,7 @@ impl OldMember {
             traces: None,
             delay: Delay::NONE,
             halt_after: None,
-            tell_of: None,
+            watched_message: None,
         };
         let (stop, stopped) = oneshot::channel();
         let thread = std::thread::spawn(move || {
@@ -181,7 +181,7 @@ impl OldMember {
                 let pace = Pace { election: Duration::from_millis(500), ..Pace::default() };
                 let member = Member::<Store>::new(Config::of((0..3).map(NodeId)), 3, pace).asking_first();
                 let bound = Bound::bind(TransportKind::Tcp, listen).await?;
-                let gateway = Some(gateway::open(TcpListener::bind(for_clients).await?, NodeId(3)));
+                let gateway = Some(gateway::open(TcpListener::bind(for_clients).await?, NodeId(3)).0);
                 let (_address_book, addresses) = watch::channel(peers);
                 let node = Node::Member(Box::new(member));
                 let stop = async { _ = stopped.await };

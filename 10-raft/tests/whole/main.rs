@@ -6,7 +6,6 @@ mod harness;
 
 mod clients;
 mod corruption;
-mod deprecated;
 mod ensemble;
 mod ensemble_overload;
 mod groups;

@@ -2,7 +2,7 @@
 
 use clap::Parser;
 use raft::front::timeouts::Timeouts;
-use raft::rules::situation;
+use raft::rules::coverage_goal;
 use raft::setup::{self, Roles};
 use simnet::lab::{Setup, TestCase};
 use simnet::random::Purpose;
@@ -19,7 +19,7 @@ fn every_request_is_answered_after_storms_with_the_programs_timeouts() {
     let pace = Flags::parse_from(["serve"]).timeouts.pace().expect("the default flags are valid");
     let campaign = Campaign::new(this_test!())
         .seeds(300)
-        .reaching(&[situation::REPLACED, situation::RESTARTED, situation::MEMBERS])
+        .reaching(&[coverage_goal::REPLACED, coverage_goal::RESTARTED, coverage_goal::MEMBERS])
         .firing(&["crash", "partition", "pause"]);
 
     setup::run(&campaign, &|trial| {

@@ -1,7 +1,6 @@
 //! The channel API for applications, modeled on `tokio::sync::mpsc`. Provided code.
 
 use crate::body::Body;
-pub use crate::deprecated::program::*;
 pub use crate::front::addresses::SPARE;
 use crate::front::addresses::{AddressBook, address_of};
 use crate::front::grpc::{self, Transport};

@@ -17,7 +17,7 @@ pub fn silent_storm(trial: &Trial, senders: u32) -> Sim<Node> {
     let length = Duration::from_millis(*random.pick(&[300, 600, 1_500]));
 
     let mut sim = TestCase::in_a_storm(roles.clone(), length, random).check_safety_and_liveness(trial);
-    sim.must_reach(CONVERGES, roles.patience(), |sim| has_converged(sim, &roles));
+    sim.must_reach(CONVERGES, roles.liveness_timeout(), |sim| has_converged(sim, &roles));
     sim
 }
 

@@ -60,7 +60,7 @@ fn storms_have_only_syncs_that_let_a_ping_return_in_time() {
         let roles = Roles { resend: Micros(20_000), silence: Micros(silence_ms * 1_000), ..Roles::default() };
         let slow = Delay::Uniform { min_us: 1_000, max_us: 30_000 };
         let mut storm = Storm { sync_delay: slow, ..Storm::fault_free() };
-        roles.tame(&mut storm);
+        roles.restrict_faults(&mut storm);
         storm.sync_delay
     };
     assert_eq!(sync_delay(40), Delay::Uniform { min_us: 0, max_us: 0 });

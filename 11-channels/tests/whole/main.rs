@@ -6,7 +6,6 @@ mod harness;
 mod applications;
 mod joining;
 mod limits;
-mod older_versions;
 mod overload;
 mod program;
 mod registrar;

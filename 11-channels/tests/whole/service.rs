@@ -3,7 +3,7 @@
 use channels::Options;
 use channels::message::{Guarantee, Outcome};
 use channels::node::Node;
-use channels::rules::situation;
+use channels::rules::coverage_goal;
 use channels::setup::{Roles, run};
 use channels::user::Output;
 use simnet::delay::Micros;
@@ -106,7 +106,7 @@ fn large_messages_are_retransmitted_once_after_their_loss() {
 #[test]
 fn large_messages_go_to_another_receiver_after_a_crash() {
     const BYTES: u32 = 1 << 20;
-    run(&Campaign::new(this_test!()).seeds(2).reaching(&[situation::EVICTED]), &|trial| {
+    run(&Campaign::new(this_test!()).seeds(2).reaching(&[coverage_goal::EVICTED]), &|trial| {
         let mut sim = start(trial, 100, BYTES, 2, Guarantee::AtLeastOnce);
         wait_for_first_attempt(&mut sim);
         let mut pairs = sim.tally().by_pair().into_keys();
@@ -161,7 +161,7 @@ fn every_message_has_an_outcome_after_a_storm() {
     assert_eq!(Roles::default().pace(), Options::default().pace, "the storms need an application's timeouts");
     let faults = ["crash", "pause", "partition", "disk_full"];
     let campaign =
-        Campaign::new(this_test!()).seeds(size(40, 200)).firing(&faults).reaching(&[situation::EVICTED]);
+        Campaign::new(this_test!()).seeds(size(40, 200)).firing(&faults).reaching(&[coverage_goal::EVICTED]);
     run(&campaign, &|trial| {
         let mut random = Random::new(trial.seed, Purpose::Swarm);
         let drawn = Roles::draw(&mut random);

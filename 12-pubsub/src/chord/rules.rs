@@ -17,7 +17,7 @@ pub const ONE_RING: &str =
 pub const FOUND: &str = "(2) a stored record is found as long as one of its replicas is alive";
 
 /// The coverage goals that the monitor recognizes. A campaign can require its seeds to reach them.
-pub mod situation {
+pub mod coverage_goal {
     /// A node has to fall back on the rest of its successor list.
     pub const DEAD_SUCCESSOR: &str = "a node's first successor is dead";
     /// A joining node copies a successor list that contains a dead node.
@@ -83,10 +83,10 @@ impl Rules {
                 let has_just_joined = old_successors.is_none();
                 if has_just_joined {
                     if self.crashed.contains(&changed) {
-                        coverage.reach(situation::RETURNED);
+                        coverage.reach(coverage_goal::RETURNED);
                     }
                     if node.successors().iter().any(|contact| !self.seen.contains_key(&contact.node)) {
-                        coverage.reach(situation::BESIDE_THE_DEAD);
+                        coverage.reach(coverage_goal::BESIDE_THE_DEAD);
                     }
                 }
                 self.seen.insert(changed, node.successors().to_vec());
@@ -94,7 +94,7 @@ impl Rules {
             None => {
                 self.seen.remove(&changed);
                 if self.seen.values().any(|list| list.first().is_some_and(|first| first.node == changed)) {
-                    coverage.reach(situation::DEAD_SUCCESSOR);
+                    coverage.reach(coverage_goal::DEAD_SUCCESSOR);
                 }
             }
         }
@@ -132,7 +132,7 @@ impl Rules {
                 for name in self.asked.remove(&(node, *key)).unwrap_or_default() {
                     if items.iter().any(|item| item.name == name) {
                         if !self.crashed.is_empty() {
-                            coverage.reach(situation::OWNER_DEAD);
+                            coverage.reach(coverage_goal::OWNER_DEAD);
                         }
                     } else if let Some(holder) = find_holder(nodes, *key, &name, at) {
                         let expected = format!("a result that contains record `{name}` of key {key}");

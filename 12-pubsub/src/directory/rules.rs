@@ -9,7 +9,7 @@ use super::ring::{FOUNDERS, Ring, SUCCESSORS};
 use crate::chord::rules::{FOUND, is_whole, one_ring};
 use crate::chord::{self, Contact, Id, Item, Output};
 use crate::node::Node;
-use crate::rules::situation;
+use crate::rules::coverage_goal;
 use simnet::{Coverage, MonitorEvent, NodeId, Nodes, Time, Violation};
 use std::collections::BTreeMap;
 
@@ -104,7 +104,7 @@ impl RingRules {
         } else if self.is_whole {
             self.crash_budget = Some(SUCCESSORS - 1);
         } else if self.crash_budget.is_some() {
-            coverage.reach(situation::RING_CHANGES);
+            coverage.reach(coverage_goal::RING_CHANGES);
             one_ring(self.members(nodes), &|node| nodes.name(node).to_string())?;
         }
         Ok(())
@@ -147,7 +147,7 @@ impl RingRules {
                             got,
                         ));
                     }
-                    coverage.reach(situation::RING_FINDS);
+                    coverage.reach(coverage_goal::RING_FINDS);
                 }
             }
             _ => {}

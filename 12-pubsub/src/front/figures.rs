@@ -107,7 +107,7 @@ fn spread(rows: &[Row], values: &[(&str, &str)], measure: &str) -> Result<[f64; 
 
 /// Simulates an experiment once.
 fn run(file: File<Roles>) -> Result<Sim<Node>> {
-    let experiment = file.experiment(Roles::weather());
+    let experiment = file.experiment(Roles::default_network());
     let storm = experiment.storm();
     let length = experiment.limit.into();
     let case = TestCase { setup: experiment.roles, storm, length };
@@ -253,7 +253,7 @@ fn crash(load: &File<Roles>) -> Result<Chart> {
     {
         // Each 50 ms interval covers two samples per publisher.
         let roles = Roles { contract, every: Micros(25_000), ..load.roles };
-        let run = run(File { roles, faults: dies("b1", AT.into()), weather: None, ..load.clone() })?;
+        let run = run(File { roles, faults: dies("b1", AT.into()), network: None, ..load.clone() })?;
         notes.push(counts_of_run(name, &run));
         lines.push(line(name.to_string(), heard_over_time(&run, AT, -6..14, 50, &|_| true)));
     }
@@ -303,7 +303,7 @@ fn groups(load: &File<Roles>) -> Result<Chart> {
     let four = Roles { publishers: 4, subscribers: 4, topics: 4, ..load.roles };
     let roles = Roles { groups: 2, contract: Contract::History, high: 120, ..four };
     let first = Micros(roles.begins.0 + roles.every.0);
-    let run = run(File { roles, faults: Plan::new(), weather: None, ..load.clone() })?;
+    let run = run(File { roles, faults: Plan::new(), network: None, ..load.clone() })?;
     let lines = [1, 2].map(|group| {
         let per_100_ms = heard_over_time(&run, first, 0..20, 100, &|by| by.group == group);
         let per_second = per_100_ms.into_iter().map(|(at, count)| (at, 10.0 * count)).collect();

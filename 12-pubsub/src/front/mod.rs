@@ -10,5 +10,3 @@ pub mod hops;
 pub mod hosts;
 pub mod matrix;
 pub mod timeline;
-
-pub use crate::deprecated::front::*;

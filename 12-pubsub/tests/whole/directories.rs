@@ -3,7 +3,7 @@
 use pubsub::cluster::{Contract, Roles, Way};
 use pubsub::directory::Kind;
 use pubsub::measure::Measures;
-use pubsub::rules::situation;
+use pubsub::rules::coverage_goal;
 use pubsub::setup::{self, deliveries, dies, run_with_faults};
 use simnet::delay::Micros;
 use simnet::lab::{Setup, TestCase};
@@ -47,23 +47,23 @@ fn storms(campaign: Campaign<'_>, directory: Kind, directories: u32) {
 
 #[test]
 fn invariants_hold_in_storms_on_chord() {
-    let goals = [situation::RING_CHANGES, situation::RING_FINDS, situation::FAILOVER];
+    let goals = [coverage_goal::RING_CHANGES, coverage_goal::RING_FINDS, coverage_goal::FAILOVER];
     storms(Campaign::new(this_test!()).reaching(&goals), Kind::Chord, 7);
 }
 
 #[test]
 fn invariants_hold_in_storms_on_kademlia() {
-    storms(Campaign::new(this_test!()).reaching(&[situation::FAILOVER]), Kind::Kademlia, 7);
+    storms(Campaign::new(this_test!()).reaching(&[coverage_goal::FAILOVER]), Kind::Kademlia, 7);
 }
 
 #[test]
 fn invariants_hold_in_storms_on_the_coordination_service() {
-    storms(Campaign::new(this_test!()).reaching(&[situation::FAILOVER]), Kind::Coordination, 1);
+    storms(Campaign::new(this_test!()).reaching(&[coverage_goal::FAILOVER]), Kind::Coordination, 1);
 }
 
 #[test]
 fn invariants_hold_in_storms_on_the_ensemble() {
-    storms(Campaign::new(this_test!()).reaching(&[situation::FAILOVER]), Kind::Coordination, 3);
+    storms(Campaign::new(this_test!()).reaching(&[coverage_goal::FAILOVER]), Kind::Coordination, 3);
 }
 
 /// The second subscriber joins after the crash, so it depends on the directory still working.
@@ -94,7 +94,7 @@ fn replicated_directories_lose_no_sample_when_any_one_node_dies() {
 #[test]
 fn dht_directories_elect_a_broker_leader_without_their_first_node() {
     for directory in [Kind::Chord, Kind::Kademlia] {
-        setup::run(&Campaign::new(this_test!()).seeds(5).reaching(&[situation::FAILOVER]), &|trial| {
+        setup::run(&Campaign::new(this_test!()).seeds(5).reaching(&[coverage_goal::FAILOVER]), &|trial| {
             let work =
                 Roles { publishers: 1, contract: Contract::History, samples: 60, history: 60, ..roles() };
             let leader = Fault::Crash { node: "b1".into(), disk: DiskOutcome::Keep };

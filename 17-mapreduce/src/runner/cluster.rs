@@ -109,7 +109,7 @@ impl Cluster {
                 traces: None,
                 delay: Delay::NONE,
                 halt_after: None,
-                tell_of: None,
+                watched_message: None,
             };
             commands.push(
                 Assignment { directory: directory.to_owned(), roles: roles.clone(), options }.command()?,

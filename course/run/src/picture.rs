@@ -3,7 +3,6 @@
 use crate::spacetime;
 use crate::workspace::Workspace;
 use anyhow::{Context, Result, anyhow};
-use simnet::LabeledTrace;
 use simnet::diagram::{self, Options, Outline};
 use simnet::lab::experiment;
 use simnet::lab::result::{skim, terminal};
@@ -17,8 +16,8 @@ use std::path::Path;
 const DEFAULT_LINES: usize = 200;
 
 /// Reads the trace file at `path`.
-pub fn read(path: &Path) -> Result<LabeledTrace> {
-    LabeledTrace::read(&mut open(path)?).map_err(|error| anyhow!("{}: {error}", path.display()))
+pub fn read(path: &Path) -> Result<Trace> {
+    Trace::read(&mut open(path)?).map_err(|error| anyhow!("{}: {error}", path.display()))
 }
 
 fn open(path: &Path) -> Result<Box<dyn BufRead>> {
@@ -45,7 +44,7 @@ pub fn of_run(path: &Path, size: &Size, may_omit: bool) -> Result<Drawing> {
 
     let labeled = read(path)?;
     let diagram = if may_omit && is_too_large(&labeled) { None } else { Some(draw(&labeled, size)) };
-    Ok(Drawing { diagram, trace: labeled.trace })
+    Ok(Drawing { diagram, trace: labeled })
 }
 
 /// The flags that limit the size of a terminal diagram.
@@ -73,7 +72,7 @@ impl Size {
 }
 
 /// Renders a trace as a space-time diagram for the terminal.
-pub fn draw(trace: &LabeledTrace, size: &Size) -> String {
+pub fn draw(trace: &Trace, size: &Size) -> String {
     let width = size.width.unwrap_or_else(terminal::width);
     let color = terminal::use_color(&stdout());
     let max_lines = match size.lines.unwrap_or(DEFAULT_LINES) {
@@ -84,9 +83,9 @@ pub fn draw(trace: &LabeledTrace, size: &Size) -> String {
 }
 
 /// Returns whether the whole diagram of a run is higher than the default limit.
-pub fn is_too_large(labeled: &LabeledTrace) -> bool {
+pub fn is_too_large(labeled: &Trace) -> bool {
     // Counting the steps is much faster than drawing them.
-    Outline::of(&labeled.trace, 2 * DEFAULT_LINES).entries.len() > DEFAULT_LINES
+    Outline::of(&labeled, 2 * DEFAULT_LINES).entries.len() > DEFAULT_LINES
         || draw(labeled, &Size::lines(0)).lines().count() > DEFAULT_LINES
 }
 
@@ -104,12 +103,7 @@ pub fn title(experiment: &Path) -> Result<Option<String>> {
 
 /// Writes a trace as an SVG diagram, and returns a line that reports the path. `title` is the experiment's
 /// title, if it has one.
-pub fn write_svg(
-    trace: &LabeledTrace,
-    title: Option<&str>,
-    path: &Path,
-    workspace: &Workspace,
-) -> Result<String> {
+pub fn write_svg(trace: &Trace, title: Option<&str>, path: &Path, workspace: &Workspace) -> Result<String> {
     text::write(path, |to| to.write_all(spacetime::draw(&trace.for_diagram(), title).as_bytes()))
         .with_context(|| format!("cannot write the diagram {}; next: choose another path", path.display()))?;
     Ok(format!("diagram: {}\n", workspace.shown(path)))

@@ -432,7 +432,7 @@ pub fn once(
     if let Some(file) = &args.page {
         let file = file.clone().unwrap_or_else(|| trace_path.with_extension("html"));
         picture::write_page(
-            &Explained::of_labeled(&recorded()?).replayed_by(&command(args, subject, &outcome)),
+            &Explained::of(&recorded()?).replayed_by(&command(args, subject, &outcome)),
             &file,
         )?;
         args.print(&format!("page: {}\n", workspace.shown(&file)));

@@ -37,7 +37,7 @@ pub struct Flags {
     #[arg(long, value_name = "FILE", group = "figure", help_heading = "Figures")]
     pub timeline: Option<PathBuf>,
     /// Ignore the latencies of requests that start before this time, such as 2s [default: `measure.warmup`]
-    #[arg(long, alias = "warm-up", value_name = "TIME", value_parser = parse_us, help_heading = "Studies")]
+    #[arg(long, value_name = "TIME", value_parser = parse_us, help_heading = "Studies")]
     pub warmup: Option<u64>,
     /// The plot's title [default: the experiment's]
     #[arg(long, value_name = "TEXT", requires = "figure", help_heading = "Figures")]

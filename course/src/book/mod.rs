@@ -25,7 +25,8 @@ use course_run::workspace::{Workspace, files};
 use links::LinkResolver;
 use recorded_run::Introduction;
 use render::Layout;
-use simnet::{LabeledTrace, text};
+use simnet::text;
+use simnet::trace::Trace;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -136,7 +137,7 @@ fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Resu
             text = (rules.without_solutions)(&file, text)?;
         }
         let path = resolver.path_in_book(&file);
-        let html = match LabeledTrace::read(&mut text.as_bytes()) {
+        let html = match Trace::read(&mut text.as_bytes()) {
             Ok(trace) => Introduction::in_book(chapters, linking, &file, &path).page(&trace, None),
             Err(_) => page::source(&file, &path, &text),
         };

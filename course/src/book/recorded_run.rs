@@ -4,9 +4,9 @@ use super::chapters::Chapter;
 use super::page::path_to_root;
 use course_run::lab::Lab;
 use pulldown_cmark::{Event, Parser, Tag, TagEnd, html};
-use simnet::LabeledTrace;
 use simnet::page::{self, Additions, Explained, escape_html};
 use simnet::trace::Kind;
+use simnet::trace::Trace;
 
 /// The heading of the **guide**: the section of a handout that says what to watch in its recorded run.
 const GUIDE_TITLE: &str = "Step through a run";
@@ -47,8 +47,8 @@ impl Introduction {
     }
 
     /// Renders the page of `trace`. `command` reproduces the run.
-    pub fn page(&self, trace: &LabeledTrace, command: Option<&str>) -> String {
-        let mut run = Explained::of_labeled(trace);
+    pub fn page(&self, trace: &Trace, command: Option<&str>) -> String {
+        let mut run = Explained::of(trace);
         if let Some(command) = command {
             run = run.replayed_by(command);
         }

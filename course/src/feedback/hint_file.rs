@@ -43,8 +43,6 @@ pub struct Hint {
     /// start of an invariant's text, such as its number `(4)`.
     #[serde(rename = "for")]
     pub keys: Vec<String>,
-    /// A task's title, which older files may have. It has no effect.
-    pub task: Option<String>,
     /// The steps, from least to most revealing.
     pub steps: [String; STEPS],
 }
@@ -74,7 +72,7 @@ impl Hints {
             lab.sheet.update_title(title);
         }
         for hint in &mut self.all {
-            for title in hint.keys.iter_mut().chain(&mut hint.task) {
+            for title in &mut hint.keys {
                 lab.sheet.update_title(title);
             }
         }
@@ -114,7 +112,6 @@ steps = ["1", "2", "3"]
 
 [[hint]]
 for = ["(4) a promise is durable", "part_a_x"]
-task = "Part A: answer"
 steps = ["4", "5", "6"]
 "#,
         )

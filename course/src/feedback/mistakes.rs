@@ -30,8 +30,7 @@ pub struct Mistake {
 
 /// Returns the known mistakes of a lab. If the lab has no list, `from_solution` finds them.
 pub fn all(lab: &Lab, from_solution: fn(&Lab) -> Vec<Mistake>) -> Vec<Mistake> {
-    // Older starters store the list unencoded.
-    let listed = lab.read(FILE).map(|text| rot13(&text)).or_else(|| lab.read("mistakes.json"));
+    let listed = lab.read(FILE).map(|text| rot13(&text));
     listed.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_else(|| from_solution(lab))
 }
 

@@ -8,9 +8,9 @@ use course_run::lab::Lab;
 use course_run::program::{self, Ended, Profile, Run};
 use course_run::workspace::{Workspace, files};
 use course_run::{picture, run, show, spacetime};
-use simnet::LabeledTrace;
 use simnet::WorldKind;
 use simnet::lab::experiment;
+use simnet::trace::Trace;
 use std::path::PathBuf;
 
 /// The name of the complete diagram.
@@ -37,7 +37,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     for lab in &labs {
         let (mut labeled, title) = recorded(workspace, lab)?;
         // The file must change only when the run does.
-        labeled.trace.header.commit.clear();
+        labeled.header.commit.clear();
         let mut lines = Vec::new();
         labeled.write(&mut lines)?;
         // A lab need not keep the trace.
@@ -81,7 +81,7 @@ fn update(lab: &Lab, file: &str, text: &str, args: &Args) -> Result<bool> {
 }
 
 /// Simulates the experiment that `picture` in `lab.toml` names, and returns its trace and title.
-pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(LabeledTrace, Option<String>)> {
+pub fn recorded(workspace: &Workspace, lab: &Lab) -> Result<(Trace, Option<String>)> {
     let Some(experiment_path) = &lab.sheet.picture else {
         if !lab.sheet.worlds.contains(&WorldKind::Sim) {
             bail!(

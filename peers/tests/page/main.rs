@@ -316,10 +316,10 @@ fn the_side_panel_highlights_state_changes() {
 #[ignore = "needs chromium and chromedriver; run: cargo test -p peers --test page -- --include-ignored"]
 fn search_finds_labels_and_the_fields_that_they_omit() {
     let mut recorded = &include_bytes!("../../../06-coordination/handout/run.jsonl")[..];
-    let trace = simnet::LabeledTrace::read(&mut recorded).unwrap();
+    let trace = simnet::trace::Trace::read(&mut recorded).unwrap();
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("run.html");
-    simnet::page::write(&simnet::page::Explained::of_labeled(&trace), &path).unwrap();
+    simnet::page::write(&simnet::page::Explained::of(&trace), &path).unwrap();
     let browser = Browser::start();
     browser.open(&path);
 

@@ -11,15 +11,11 @@
 )]
 
 mod axis;
-mod deprecated;
 mod names;
 #[doc(hidden)]
 pub mod timeline;
 
 pub use axis::Axis;
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use deprecated::*;
 pub use names::abbreviate;
 
 use names::{width, xml_safe};

@@ -7,7 +7,6 @@ pub mod adversary;
 pub mod campaign;
 #[cfg(feature = "checked")]
 pub mod checked;
-mod deprecated;
 mod explain;
 #[cfg(feature = "intercept")]
 mod intercept;
@@ -63,10 +62,6 @@ pub use sim::scenario::Scenario;
 pub use sim::{determinism, scenario};
 #[doc(hidden)]
 pub use text::nearest;
-
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use deprecated::{monitor::Happening, monitor::Marks, storage::DiskFate, swarm::Weather};
 
 /// Runs the example in simnet's README, because that crate has no doc tests.
 #[cfg(doctest)]

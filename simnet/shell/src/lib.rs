@@ -2,7 +2,6 @@
 //! line that all labs share. Use them through the `simnet` crate, whose documentation describes all layers.
 
 mod child_guard;
-mod deprecated;
 #[cfg(feature = "handout")]
 pub mod handout;
 #[cfg(feature = "lab")]

@@ -84,7 +84,7 @@ async fn run_incarnation(folder: &std::path::Path, epoch_us: u64) -> Vec<Countin
         traces: Some(folder.join("traces")),
         delay: simnet::Delay::NONE,
         halt_after: None,
-        tell_of: None,
+        watched_message: None,
     };
     let (answer_sender, mut answers) = mpsc::unbounded_channel();
     let (gateway, requests) = Gateway::new(outside, move |message| {

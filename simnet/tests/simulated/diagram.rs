@@ -47,6 +47,7 @@ impl Run {
             body: None,
             why: None,
             clock: None,
+            label: None,
         };
         self.trace.events.push(event);
         self.trace.events.last_mut().expect("it was just pushed")
@@ -629,6 +630,7 @@ fn any_event() -> impl Strategy<Value = Event> {
         body,
         why,
         clock: None,
+        label: None,
     })
 }
 

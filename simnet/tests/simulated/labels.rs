@@ -7,8 +7,8 @@ use simnet::scenario::{End, Played};
 use simnet::sim::Run;
 use simnet::trace::{Kind, Trace};
 use simnet::{
-    Cluster, Context, Coverage, LabeledTrace, Message, Monitor, MonitorEvent, Names, NodeId, Nodes, Observe,
-    Process, Scenario, Time, Violation,
+    Cluster, Context, Coverage, Message, Monitor, MonitorEvent, Names, NodeId, Nodes, Observe, Process,
+    Scenario, Time, Violation,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -86,10 +86,10 @@ fn play(paths: &'static [&'static str], steps: &str) -> Played<Node> {
     Scenario::read(&format!("nodes c s\n{steps}")).unwrap().run(&cluster, NoInvariant)
 }
 
-fn recorded(paths: &'static [&'static str], steps: &str) -> LabeledTrace {
+fn recorded(paths: &'static [&'static str], steps: &str) -> Trace {
     let played = play(paths, steps);
     assert_eq!(played.end(), &End::Held);
-    played.sim().labeled_trace("demo").unwrap()
+    played.sim().trace("demo").unwrap()
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn diagram_shows_labels_and_page_keeps_fields() {
     let labeled = recorded(&["/a"], "deliver c→s create");
 
     let diagram = render(&labeled.for_diagram(), &Options::default());
-    let page = page::run_json(&Explained::of_labeled(&labeled));
+    let page = page::run_json(&Explained::of(&labeled));
 
     assert!(diagram.contains("─create /a for c─") && diagram.contains("output Created 700"), "{diagram}");
     assert!(!diagram.contains("xid"), "{diagram}");
@@ -111,7 +111,7 @@ fn file_opens_with_and_without_labels() {
 
     labeled.write(&mut file).unwrap();
 
-    assert_eq!(LabeledTrace::read(&mut &file[..]).unwrap(), labeled);
+    assert_eq!(Trace::read(&mut &file[..]).unwrap(), labeled);
     let trace = Trace::read(&file[..]).unwrap();
     let send = trace.events.iter().find(|event| event.kind == Kind::Send).unwrap();
     assert_eq!(send.body, Some(serde_json::json!({"xid": 700, "path": "/a"})));

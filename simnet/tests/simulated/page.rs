@@ -31,6 +31,7 @@ fn event(at: u64, kind: Kind, node: Option<&str>) -> Event {
         body: None,
         why: None,
         clock: None,
+        label: None,
     }
 }
 

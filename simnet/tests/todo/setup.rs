@@ -107,7 +107,7 @@ impl Setup for Roles {
         Swarm::default()
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         TIMEOUT
     }
 

@@ -4,7 +4,6 @@
 mod discovery;
 mod participant;
 
-pub use crate::deprecated::shell::*;
 pub use discovery::DiscoveryServer;
 pub use participant::{Sockets, run_participant};
 

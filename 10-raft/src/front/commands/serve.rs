@@ -61,7 +61,7 @@ impl Serve {
             notice: notice_of,
             disk_space: |is_full| Message::DiskSpace { is_full },
         };
-        self.member_args.serve(&self.name, &hosts, data, node, gateway::open_with_sender, service)
+        self.member_args.serve(&self.name, &hosts, data, node, gateway::open, service)
     }
 
     /// Returns the data directory, or `None` if the member keeps its data in memory.
@@ -110,7 +110,7 @@ pub struct ServiceHooks<P: Observe> {
 #[derive(clap::Args, Clone, Debug)]
 pub struct MemberArgs {
     /// How many members at the start of the list form the initial cluster [default: all]
-    #[arg(long, alias = "founders", value_name = "N")]
+    #[arg(long, value_name = "N")]
     initial_members: Option<u32>,
     #[command(flatten)]
     timeouts: Timeouts,
@@ -172,7 +172,7 @@ impl MemberArgs {
             traces: None,
             delay: Delay::NONE,
             halt_after: None,
-            tell_of: None,
+            watched_message: None,
         };
 
         let startup =

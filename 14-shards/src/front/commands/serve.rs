@@ -148,7 +148,7 @@ impl Serve {
             traces: None,
             delay: Delay::NONE,
             halt_after: None,
-            tell_of: None,
+            watched_message: None,
         }
     }
 

@@ -1,12 +1,12 @@
 //! The text by which the explorer lists a message in flight.
 
-use simnet::LabeledTrace;
 use simnet::explorer::{InFlight, Position};
 use simnet::trace::Kind;
+use simnet::trace::Trace;
 
 /// Returns the text of each message of `position`, as the diagram of `labeled` shows it. Messages on one link that
 /// would look alike keep all their fields, so that the user can choose between them.
-pub fn of_messages(position: &Position, labeled: &LabeledTrace) -> Vec<String> {
+pub fn of_messages(position: &Position, labeled: &Trace) -> Vec<String> {
     let labels: Vec<Option<String>> =
         position.messages.iter().map(|message| with_label(message, labeled)).collect();
     let messages = position.messages.iter().zip(&labels);
@@ -24,8 +24,8 @@ pub fn of_messages(position: &Position, labeled: &LabeledTrace) -> Vec<String> {
     texts
 }
 
-fn with_label(message: &InFlight, labeled: &LabeledTrace) -> Option<String> {
+fn with_label(message: &InFlight, labeled: &Trace) -> Option<String> {
     let id = *message.ids.first()?;
-    let send = labeled.trace.events.iter().rfind(|event| event.kind == Kind::Send && event.id == Some(id))?;
+    let send = labeled.events.iter().rfind(|event| event.kind == Kind::Send && event.id == Some(id))?;
     Some(format!("{} {}", send.name.as_ref()?, labeled.label(send)?).trim_end().to_owned())
 }

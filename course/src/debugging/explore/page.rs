@@ -6,7 +6,6 @@ use super::{labels, stale};
 use anyhow::{Context, Result};
 use course_run::show;
 use serde_json::json;
-use simnet::LabeledTrace;
 use simnet::page::{self, Explained};
 use simnet::trace::Trace;
 use std::sync::{Mutex, PoisonError};
@@ -56,7 +55,7 @@ fn view(session: &Session<'_>, remark: Option<String>) -> Result<String> {
         changed_entries.push(session.changed_entries(index));
     }
 
-    let trace = LabeledTrace::read(&mut position.trace.as_bytes())?;
+    let trace = Trace::read(&mut position.trace.as_bytes())?;
     let state = json!({
         "title": session.lab.title(), "remark": remark,
         "task": session.task, "goal": session.origin.goal(), "solved": session.is_solved(),
@@ -67,5 +66,5 @@ fn view(session: &Session<'_>, remark: Option<String>) -> Result<String> {
         "timers": position.timers, "partition": position.partition,
         "tree": session.tree.nodes, "current": session.current,
     });
-    Ok(format!("{{\"state\":{state},\"data\":{}}}", page::run_json(&Explained::of_labeled(&trace))))
+    Ok(format!("{{\"state\":{state},\"data\":{}}}", page::run_json(&Explained::of(&trace))))
 }

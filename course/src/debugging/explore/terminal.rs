@@ -7,12 +7,12 @@ use console::Style;
 use course_run::picture::{self, Size};
 use course_run::show;
 use serde_json::json;
-use simnet::LabeledTrace;
 use simnet::explorer::{InFlight, NodeSummary, Position};
 use simnet::lab::result::terminal;
 use simnet::report::{INVARIANT_VIOLATED, UNDECIDED};
 use simnet::text::{self, plural, sanitize, warn};
 use simnet::trace::Kind;
+use simnet::trace::Trace;
 use std::io::{BufRead, IsTerminal, stdin, stdout};
 
 /// How many of the diagram's last lines are shown after each step.
@@ -113,8 +113,8 @@ fn respond(session: &mut Session<'_>, line: &str) -> Result<String> {
     })
 }
 
-fn trace(session: &Session<'_>) -> Result<LabeledTrace> {
-    Ok(LabeledTrace::read(&mut session.position.trace.as_bytes())?)
+fn trace(session: &Session<'_>) -> Result<Trace> {
+    Ok(Trace::read(&mut session.position.trace.as_bytes())?)
 }
 
 fn paint(style: Style, text: impl std::fmt::Display) -> String {
@@ -168,7 +168,7 @@ fn screen(session: &Session<'_>, remark: Option<&str>) -> Result<String> {
 /// Draws the node names and the last lines of the diagram. The violation is left to the verdict.
 fn diagram_end(session: &Session<'_>) -> Result<String> {
     let mut labeled = trace(session)?;
-    let trace = &mut labeled.trace;
+    let trace = &mut labeled;
     let first_shown = trace.events.len().saturating_sub(DIAGRAM_EVENTS);
     // Of the earlier events, the diagram needs only the nodes' statuses and the sends of later deliveries.
     for (index, event) in std::mem::take(&mut trace.events).into_iter().enumerate() {
@@ -240,7 +240,7 @@ fn status(node: &NodeSummary) -> Option<String> {
 }
 
 /// Lists the messages in flight and the timers, numbered as [`Session::execute`] expects.
-fn choices(position: &Position, labeled: &LabeledTrace) -> Result<Vec<String>> {
+fn choices(position: &Position, labeled: &Trace) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     let stale_copies = stale::copies(position)?;
     if stale_copies.iter().any(|copies| *copies > 0) {

@@ -7,13 +7,14 @@ use anyhow::{Context, Result};
 use course_run::picture::{self, Size};
 use course_run::show;
 use course_run::workspace::Workspace;
-use simnet::{LabeledTrace, text};
+use simnet::text;
+use simnet::trace::Trace;
 use std::io::Write;
 use std::path::Path;
 
 /// Formats a trace's space-time diagram, followed by its event count and commit.
-pub fn diagram(labeled: &LabeledTrace, size: &Size) -> String {
-    let trace = &labeled.trace;
+pub fn diagram(labeled: &Trace, size: &Size) -> String {
+    let trace = &labeled;
     let commit = &trace.header.commit;
     let commit = if commit.is_empty() { String::new() } else { format!(", commit {commit}") };
     format!("\n{}\n{}{commit}\n", picture::draw(labeled, size), show::count(trace.events.len(), "event"))
@@ -41,7 +42,7 @@ pub fn last_screen(heading: &str, failure: Option<&Failure>, footer: &str) -> St
 pub fn write_files(
     args: &Args,
     workspace: &Workspace,
-    trace: &LabeledTrace,
+    trace: &Trace,
     trace_path: &Path,
     html: &str,
 ) -> Result<String> {

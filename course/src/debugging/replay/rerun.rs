@@ -44,7 +44,7 @@ pub fn replay(args: &Args, workspace: &Workspace, name: &str) -> Result<u8> {
         output.push_str(&diagram(&trace, &args.size));
         output.push_str(&format!("trace: {}\n", workspace.shown(&path)));
         let command = format!("cargo course replay {} --test {name} --seed {seed}", lab.short());
-        let html = page::render(&Explained::of_labeled(&trace).replayed_by(&command).in_test(name));
+        let html = page::render(&Explained::of(&trace).replayed_by(&command).in_test(name));
         output.push_str(&write_files(args, workspace, &trace, &path, &html)?);
     } else if args.seed.is_some() {
         output.push_str("\nno trace was written: this test does not use the simulator, or failed before the simulation started\n");

@@ -49,7 +49,7 @@ pub fn replay(args: &Args, workspace: &Workspace, path: &Path) -> Result<u8> {
         let recorded = picture::read(&trace)?;
         show::out(&diagram(&recorded, &args.size));
         let command = format!("cargo course replay {}", workspace.quoted_path(path));
-        let html = page::render(&Explained::of_labeled(&recorded).replayed_by(&command).in_test(&test));
+        let html = page::render(&Explained::of(&recorded).replayed_by(&command).in_test(&test));
         files = write_files(args, workspace, &recorded, &trace, &html)?;
     }
     show::out(&last_screen(&format!("\n{}: {outcome}\n", workspace.shown(path)), failure.as_ref(), &files));

@@ -87,7 +87,7 @@ impl Middleware {
             let host = graph.mininet_name(&place.host);
             // Several nodes may share a host, so each gets its own port.
             let listens = format!("-a {} -p {}", address(place), 5555 + number);
-            let member = format!("-n {node} -d {discovery}:5555 --patience 60 --seed {seed}");
+            let member = format!("-n {node} -d {discovery}:5555 --timeout 60 --seed {seed}");
             // With at least 5 of the 9 topics each, any two nodes have a topic in common.
             let topics = 5 + random.below(5);
             let arguments = match &**node {

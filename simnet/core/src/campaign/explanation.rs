@@ -6,8 +6,8 @@ use super::shrink::{Budget, Limit, ShrinkResult, shrink};
 use super::trial::{Attempt, Test, attempt};
 use super::{Campaign, Trial, failures_dir, prints};
 use crate::explain::diagram;
-use crate::explain::labels::LabeledTrace;
 use crate::explain::page::{self, Explained};
+use crate::explain::trace::Trace;
 use crate::judge::monitor::Violation;
 use crate::judge::{panics, work_limit};
 use crate::sim::scenario::Scenario;
@@ -28,7 +28,7 @@ struct ShrunkRun {
     /// A sentence that states how much of the original run remains.
     summary: String,
     violation: Violation,
-    trace: LabeledTrace,
+    trace: Trace,
     /// The run as a scenario (editable text that replays it), if an explicit list of steps reproduces the
     /// failure.
     scenario: Option<Scenario>,
@@ -85,19 +85,19 @@ impl Campaign<'_> {
     }
 
     /// Returns the violation and the trace of a recorded run, if it violates the invariant named `rule`.
-    fn failing_trace<'a>(&self, recorded: &'a Attempt, rule: &str) -> Option<(&'a Violation, LabeledTrace)> {
+    fn failing_trace<'a>(&self, recorded: &'a Attempt, rule: &str) -> Option<(&'a Violation, Trace)> {
         let sim = recorded.as_ref().ok()?;
         let violation = sim.results().violation?;
         if violation.rule != rule {
             return None;
         }
-        Some((violation, sim.labeled_trace(&self.id.lab)?))
+        Some((violation, sim.trace(&self.id.lab)?))
     }
 
     /// Writes the files of the shrunk run and the page, and appends their paths and a space-time diagram to `text`.
     fn append_details(
         &self,
-        original: &LabeledTrace,
+        original: &Trace,
         seed: u64,
         shrunk: Option<&ShrunkRun>,
         repetition: &Repetition,
@@ -106,7 +106,7 @@ impl Campaign<'_> {
         let directory = failures_dir(&self.id.lab);
         let name = format!("{}-{seed}", self.id.test);
         let replay = self.replay_command(seed);
-        let mut page = Explained::of_labeled(original).in_test(&self.id.test);
+        let mut page = Explained::of(original).in_test(&self.id.test);
         if *repetition == Repetition::Same {
             page = page.replayed_by(&replay);
         }
@@ -117,7 +117,7 @@ impl Campaign<'_> {
             if shrunk.is_shorter {
                 let path = directory.join(format!("{name}-short.jsonl"));
                 text.push_str(&file_line("shortened", &path, shrunk.trace.save(&path)));
-                page = page.shrunk_to_labeled(&shrunk.trace, std::slice::from_ref(&shrunk.summary));
+                page = page.shrunk_to(&shrunk.trace, std::slice::from_ref(&shrunk.summary));
                 drawn = &shrunk.trace;
                 caption = format!("\n{}.\n", shrunk.summary);
             }

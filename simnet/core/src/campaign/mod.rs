@@ -27,7 +27,6 @@ mod test_id;
 pub(crate) mod threads;
 mod trial;
 
-pub use crate::deprecated::campaign::*;
 pub use crate::node::random::parse_seed;
 pub use files::{failures_dir, write_trace};
 pub use report::{Failure, Report};
@@ -36,7 +35,7 @@ pub use test_id::TestId;
 pub(crate) use trial::RunMode;
 pub use trial::Trial;
 
-use crate::explain::labels::LabeledTrace;
+use crate::explain::trace::Trace;
 use crate::node::process::Process;
 use crate::sim::{Run, Sim};
 use report::Runs;
@@ -277,8 +276,8 @@ impl<'a> Campaign<'a> {
     }
 
     /// Returns the trace of a recorded run, and writes it to `SIMNET_TRACE` if that is set.
-    fn save_trace(&self, sim: &dyn Run) -> Option<LabeledTrace> {
-        let trace = sim.labeled_trace(&self.id.lab)?;
+    fn save_trace(&self, sim: &dyn Run) -> Option<Trace> {
+        let trace = sim.trace(&self.id.lab)?;
         if let Some(to) = &self.settings.trace {
             trace.save(to).unwrap_or_else(|why| panic!("could not write {}: {why}", to.display()));
         }

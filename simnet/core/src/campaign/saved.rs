@@ -5,7 +5,7 @@ use super::explorer::{self, Request};
 use super::trial::{Test, attempt};
 use super::{Campaign, Report, RunMode, Trial};
 use crate::explain::diagram;
-use crate::explain::labels::LabeledTrace;
+use crate::explain::trace::Trace;
 use crate::sim::position::Position;
 use crate::sim::scenario::{End, Scenario};
 use crate::text;
@@ -101,7 +101,7 @@ impl Campaign<'_> {
             let response = Request { with_assertions: true, ..Request::default() }.answer(&scenario, test);
             if let Ok(Position { violation: Some(violation), trace, .. }) = response {
                 let options = diagram::Options { max_lines: Some(60), ..diagram::Options::default() };
-                let diagram = LabeledTrace::read(&mut trace.as_bytes())
+                let diagram = Trace::read(&mut trace.as_bytes())
                     .map(|trace| diagram::render(&trace.for_diagram(), &options));
                 let path = std::path::absolute(&path).unwrap_or(path);
                 let explore = self.id.explore_line(&path);

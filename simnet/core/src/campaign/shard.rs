@@ -74,7 +74,8 @@ pub struct Summary {
     /// The total virtual time of all runs, in microseconds.
     pub virtual_us: u64,
     /// How often each coverage goal (a named situation, such as a leader change) was reached.
-    pub situations: BTreeMap<String, u64>,
+    #[serde(rename = "situations")]
+    pub coverage_goals: BTreeMap<String, u64>,
     /// How often each kind of fault took effect.
     pub faults: BTreeMap<String, u64>,
     /// The messages sent in all runs, by message name.
@@ -111,7 +112,7 @@ impl Summary {
         self.run += other.run;
         self.events += other.events;
         self.virtual_us += other.virtual_us;
-        add(&mut self.situations, other.situations);
+        add(&mut self.coverage_goals, other.coverage_goals);
         add(&mut self.faults, other.faults);
         add(&mut self.messages, other.messages);
         for (rule, seeds) in other.broken {
@@ -163,7 +164,7 @@ impl From<&Report> for Summary {
             run: report.seeds,
             events: report.events,
             virtual_us: report.virtual_us,
-            situations: report.marks.iter().map(|(goal, count)| (goal.to_string(), count)).collect(),
+            coverage_goals: report.marks.iter().map(|(goal, count)| (goal.to_string(), count)).collect(),
             faults: report.faults.iter().map(|(kind, count)| (kind.to_string(), *count)).collect(),
             messages: report.messages.iter().map(|(name, count)| (name.to_string(), *count)).collect(),
             broken,
@@ -180,7 +181,7 @@ impl fmt::Display for Summary {
         writeln!(f, "{}, {} s of virtual time", plural(self.events, "event"), self.virtual_us / 1_000_000)?;
 
         writeln!(f, "\ncoverage goals reached")?;
-        for (goal, count) in &self.situations {
+        for (goal, count) in &self.coverage_goals {
             writeln!(f, "  {count:>10}  {goal}")?;
         }
 

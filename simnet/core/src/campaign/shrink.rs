@@ -20,7 +20,6 @@
 //! machine. A wall-clock limit is only a backstop for very slow events.
 
 use crate::campaign::{RunMode, Trial};
-pub use crate::deprecated::shrink::*;
 use crate::judge::work_limit;
 use crate::node::operations::Operation;
 use crate::node::storage::DiskOutcome;

@@ -1,7 +1,6 @@
 //! The result of model checking, and the report that a program's `check` command prints.
 
 use crate::explain::diagram;
-use crate::explain::labels::LabeledTrace;
 use crate::explain::trace::{Event, Trace};
 use crate::judge::monitor::Violation;
 use crate::judge::report::{INVARIANT_VIOLATED, UNDECIDED, print_line};
@@ -65,7 +64,7 @@ impl Answer {
         }
         match &self.broken {
             Some((violation, schedule)) => {
-                let schedule = LabeledTrace::new(schedule.clone(), label_of);
+                let schedule = schedule.clone().with_labels(label_of);
                 let drawn = diagram::render(&schedule.for_diagram(), &diagram::Options::default());
                 print_line(format_args!("\n{drawn}"))?;
                 print_line(violation)?;

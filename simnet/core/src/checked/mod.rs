@@ -143,9 +143,6 @@ impl fmt::Display for Order {
     }
 }
 
-/// A callback that periodically receives the number of states visited so far.
-type OnProgress = dyn Fn(usize) + Send + Sync;
-
 /// A model checking problem: does any schedule of this cluster, within these bounds, violate an invariant of
 /// the monitor `M`?
 pub struct Question<P: Process, M> {
@@ -170,7 +167,6 @@ pub struct Search {
     pub groups: Vec<Vec<NodeId>>,
     renamer: Option<Renamer>,
     pub forgets_spent: bool,
-    pub progress: Option<Arc<OnProgress>>,
 }
 
 impl<P, M> Question<P, M>
@@ -197,7 +193,6 @@ where
             groups: Vec::new(),
             renamer: None,
             forgets_spent: true,
-            progress: None,
         };
         let protocol = Typed { cluster: cluster.clone(), within: Box::new(|_| true), monitor: PhantomData };
         Question { protocol, search }
@@ -247,12 +242,6 @@ where
         self
     }
 
-    /// Calls `progress` periodically with the number of states visited so far.
-    pub fn on_progress(mut self, progress: impl Fn(usize) + Send + Sync + 'static) -> Self {
-        self.search.progress = Some(Arc::new(progress));
-        self
-    }
-
     /// Enables symmetry reduction: states that differ only by a permutation of the nodes within each group
     /// count as one state. A group of *n* nodes shrinks the state space by a factor of up to *n*!.
     ///
@@ -278,12 +267,6 @@ where
             timer: renamed::<P::Timer>,
             monitor: renamed::<M>,
         });
-        self
-    }
-
-    /// Disables symmetry reduction.
-    pub fn without_symmetry(mut self) -> Self {
-        self.search.groups.clear();
         self
     }
 

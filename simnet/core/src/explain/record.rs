@@ -1,6 +1,6 @@
 //! Records a run as a trace. Recording is optional, and costs nothing when it is off.
 
-use crate::explain::labels::{Labels, checked_label};
+use crate::explain::labels::checked_label;
 use crate::explain::trace::{Event, Kind};
 use crate::judge::monitor::Violation;
 use crate::node::process::{Message, Process};
@@ -92,20 +92,6 @@ pub(crate) trait LazyBody {
     fn size(&self) -> usize;
 }
 
-impl<F: Fn() -> Option<Value>> LazyBody for F {
-    fn body(&self) -> Option<Value> {
-        self()
-    }
-
-    fn label(&self, _names: &Names) -> Option<String> {
-        None
-    }
-
-    fn size(&self) -> usize {
-        self().as_ref().map_or(0, size_of_json)
-    }
-}
-
 /// A copy of what a process has sent or output.
 pub(crate) enum Emitted<P: Process> {
     Message(P::Message),
@@ -184,31 +170,19 @@ impl Recorder {
         0
     }
 
-    /// Returns the retained events that fit, with their bodies computed, renumbered from 0.
+    /// Returns the retained events that fit, with their bodies and labels computed, renumbered from 0.
     pub fn to_events(&self) -> Vec<Event> {
         let excess = self.excess();
+        let names = Names::from_list(&self.names);
         let mut events = self.events[excess..].to_vec();
         for (seq, (event, lazy_bodies)) in events.iter_mut().zip(&self.lazy_bodies[excess..]).enumerate() {
             event.seq = seq as u64;
             if let Some(lazy) = lazy_bodies {
                 event.body = lazy.body();
+                event.label = checked_label(&|| lazy.label(&names));
             }
         }
         events
-    }
-
-    /// Returns the labels of the events of [`to_events`](Self::to_events).
-    pub(crate) fn labels(&self) -> Labels {
-        let names = Names::from_list(&self.names);
-        let mut labels = Labels::new();
-        for (seq, lazy) in (0..).zip(&self.lazy_bodies[self.excess()..]) {
-            if let Some(lazy) = lazy
-                && let Some(label) = checked_label(&|| lazy.label(&names))
-            {
-                labels.insert(seq, label);
-            }
-        }
-        labels
     }
 
     pub fn event(&mut self, at_us: u64, kind: Kind, node: Option<NodeId>, detail: Detail<'_>) {
@@ -238,12 +212,8 @@ impl Recorder {
             body: detail.body,
             why: detail.why,
             clock,
+            label: None,
         });
-    }
-
-    /// Sets a closure that computes the body of the most recent event when the trace is read.
-    pub fn set_lazy_body(&mut self, body: impl Fn() -> Option<Value> + 'static) {
-        self.attach(Box::new(body), 0);
     }
 
     /// Sets the source of the body and the label of the most recent event. `encoded_bytes` is the length of a message.
@@ -363,6 +333,20 @@ mod tests {
         assert!(recorder.sent.len() < 50);
     }
 
+    impl<F: Fn() -> Option<Value>> LazyBody for F {
+        fn body(&self) -> Option<Value> {
+            self()
+        }
+
+        fn label(&self, _names: &Names) -> Option<String> {
+            None
+        }
+
+        fn size(&self) -> usize {
+            self().as_ref().map_or(0, size_of_json)
+        }
+    }
+
     #[test]
     fn lazy_bodies_count_toward_the_limit() {
         const MAX_BYTES: usize = 1_000_000;
@@ -372,7 +356,7 @@ mod tests {
             let mut recorder = Recorder::new(&["a".into()]).with_limits(max_events, MAX_BYTES);
             for at_us in 0..500 {
                 recorder.event(at_us, Kind::Output, Some(NodeId(0)), Detail::default());
-                recorder.set_lazy_body(|| Some(vec![7; ELEMENTS].into()));
+                recorder.attach(Box::new(|| Some(vec![7; ELEMENTS].into())), 0);
             }
 
             let events = recorder.to_events();

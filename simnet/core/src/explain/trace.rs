@@ -2,13 +2,13 @@
 //!
 //! A trace is a JSON Lines file: a [`Header`], followed by one [`Event`] per line in the order of the run.
 //! Simulating the same code with the same seed produces an identical file.
-//!
-//! The file of a campaign or a lab's run also has the [labels](crate::Message::label) of its events, which [`Trace`] omits.
 
 pub use crate::node::Name;
+use crate::text;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, Write};
+use std::path::Path;
 
 /// The version of the format for a run with one seed.
 pub const VERSION: u32 = 1;
@@ -134,6 +134,9 @@ pub struct Event {
     /// The vector clock of `node` after the event (Fidge 1988, Mattern 1989).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<Vec<u64>>,
+    /// The [label](crate::Message::label) of a sent message or an output, which diagrams show in place of its body.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
 }
 
 /// A trace in memory.
@@ -202,19 +205,22 @@ impl Trace {
         to.flush()
     }
 
+    /// Writes the file at `path`, creating parent directories as needed.
+    #[doc(hidden)]
+    pub fn save(&self, path: &Path) -> io::Result<()> {
+        text::write(path, |to| self.write(to))
+    }
+
     /// Reads a trace that [`Trace::write`] wrote.
     ///
     /// # Errors
     /// Fails if the input cannot be read, is empty, has another format version, or contains a malformed line.
     pub fn read(mut from: impl BufRead) -> Result<Self, ReadError> {
-        Self::parse(&mut from, &mut parse_event)
+        Self::parse(&mut from)
     }
 
     /// This is not generic, so that it is optimized even if its caller is not.
-    pub(super) fn parse(
-        from: &mut dyn BufRead,
-        parse_event: &mut dyn FnMut(&str) -> serde_json::Result<Event>,
-    ) -> Result<Self, ReadError> {
+    fn parse(from: &mut dyn BufRead) -> Result<Self, ReadError> {
         let mut lines = from.lines().enumerate();
         let (_, first) = lines.next().ok_or(ReadError::Empty)?;
         let first = first?;
@@ -236,15 +242,11 @@ impl Trace {
         for (index, line) in lines {
             let line = line?;
             if !line.trim().is_empty() {
-                events.push(parse_event(&line).map_err(malformed(index + 1, "an event"))?);
+                events.push(serde_json::from_str(&line).map_err(malformed(index + 1, "an event"))?);
             }
         }
         Ok(Trace { header, events })
     }
-}
-
-fn parse_event(line: &str) -> serde_json::Result<Event> {
-    serde_json::from_str(line)
 }
 
 /// Serializes `value` as one line of JSON Lines, including the newline.

@@ -1,6 +1,5 @@
 //! Monitors check global invariants after every event, with access to the state of all nodes.
 
-pub use crate::deprecated::monitor::*;
 use crate::node::NodeId;
 use crate::node::process::Process;
 use crate::node::time::Time;

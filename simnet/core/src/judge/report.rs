@@ -1,6 +1,5 @@
 //! The JSON report of a run, which a program prints as its last line for other tools to parse.
 
-pub use crate::deprecated::report::*;
 use crate::judge::monitor::Violation;
 use crate::judge::tally::Tally;
 use crate::node::Name;
@@ -84,11 +83,6 @@ pub trait LiveReplay<'a> {
 impl<'a> RunReport<'a> {
     /// Creates the report of a run of real processes from its plan, its result and its replay.
     pub fn of_live_run<R: LiveReplay<'a>>(run: &R::Run, played: &R::Played, replay: &'a R) -> Self {
-        replay.report(run, played)
-    }
-
-    #[doc(hidden)]
-    pub fn of_stage<R: LiveReplay<'a>>(run: &R::Run, played: &R::Played, replay: &'a R) -> Self {
         replay.report(run, played)
     }
 

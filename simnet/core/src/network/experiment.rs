@@ -17,8 +17,8 @@ pub struct Experiment<R: Default> {
     /// The protocol's description of the nodes, such as how many there are of each role.
     pub roles: R,
     /// The baseline network conditions. In a file, this table is called `[network]` or `[weather]`.
-    #[serde(alias = "network")]
-    pub weather: NetworkConditions,
+    #[serde(rename = "weather", alias = "network")]
+    pub network: NetworkConditions,
     /// The latency of a storage sync. The default is zero.
     pub sync: Delay,
     /// The faults to inject, with their start times and durations.
@@ -32,7 +32,7 @@ impl<R: Default> Default for Experiment<R> {
         Experiment {
             title: String::new(),
             roles: R::default(),
-            weather: NetworkConditions::default(),
+            network: NetworkConditions::default(),
             sync: Delay::NONE,
             faults: Plan::new(),
             limit: Micros(10_000_000),
@@ -43,7 +43,7 @@ impl<R: Default> Default for Experiment<R> {
 impl<R: Default> Experiment<R> {
     /// Returns the network conditions, sync latency and faults of this experiment.
     pub fn storm(&self) -> Storm {
-        Storm { weather: self.weather, sync_delay: self.sync, plan: self.faults.clone() }
+        Storm { weather: self.network, sync_delay: self.sync, plan: self.faults.clone() }
     }
 
     /// Checks that every node that a fault refers to exists in `cluster`.

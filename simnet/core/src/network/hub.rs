@@ -24,7 +24,6 @@
 //! }
 //! ```
 
-pub use crate::deprecated::hub::*;
 use crate::network::delay::Delay;
 use crate::node::NodeId;
 use crate::node::pairs::Pairs;

@@ -3,7 +3,6 @@
 //! This finds more bugs than a fixed mix of all faults, because faults can mask each other, and many bugs
 //! need one kind of fault to be frequent and the others to be absent (Groce et al., *Swarm Testing*, 2012).
 
-pub use crate::deprecated::swarm::*;
 use crate::network::delay::{Delay, Micros};
 use crate::network::fault::{Fault, Late, Plan, Scheduled};
 use crate::network::hub::{Duplicate, Fifo, Hub, Lossy, Reorder, Straggle};

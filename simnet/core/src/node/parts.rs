@@ -65,7 +65,6 @@
 //! # assert!(sender.parts.send(b, Msg::State(vec![0; 1_000]), 1_000).is_err());
 //! ```
 
-pub use crate::deprecated::parts::*;
 use crate::node::NodeId;
 use crate::node::hash::TraceHash;
 use crate::node::process::Message;

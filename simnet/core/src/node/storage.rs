@@ -4,7 +4,6 @@
 #[doc(hidden)]
 pub use super::background_checkpoint::BackgroundCheckpoint;
 use super::background_checkpoint::Handoff;
-pub use crate::deprecated::storage::*;
 use crate::node::context::{Effect, EffectOf};
 use crate::node::process::Process;
 use crate::node::random::{Random, RandomSource};

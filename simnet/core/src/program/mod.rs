@@ -78,8 +78,6 @@ pub use stream_map::StreamMap;
 pub use tokio_test::run_tokio_test;
 
 #[cfg(feature = "hyper")]
-pub use crate::deprecated::program::*;
-
 use crate::campaign::Trial;
 use crate::network::swarm::{NetworkConditions, Storm, Swarm};
 use crate::node::cluster::Cluster;

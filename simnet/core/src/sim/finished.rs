@@ -3,7 +3,6 @@
 use super::faults::FaultState;
 use super::scenario::{End, Step};
 use super::{Results, Run};
-use crate::explain::labels::{LabeledTrace, Labels};
 use crate::explain::trace::{Event, Header, Trace};
 use crate::judge::monitor::{Coverage, Violation};
 use crate::judge::tally::{Count, Tally};
@@ -43,17 +42,11 @@ pub(crate) struct Finished {
     crashes: u64,
     end: End,
     trace: Option<(Header, Vec<Event>)>,
-    /// JSON has no maps with numbers as keys.
-    labels: Vec<(u64, String)>,
 }
 
 impl Finished {
     pub fn of(run: &dyn Run) -> Self {
         let results = run.results();
-        let (trace, labels) = match run.labeled_trace("") {
-            Some(LabeledTrace { trace, labels }) => (Some((trace.header, trace.events)), labels),
-            None => (None, Labels::new()),
-        };
         Finished {
             seed: results.seed,
             names: results.names.to_vec(),
@@ -76,8 +69,7 @@ impl Finished {
             alarms: results.alarms,
             crashes: results.crashes,
             end: results.end_of_script(),
-            trace,
-            labels: labels.into_iter().collect(),
+            trace: run.trace("").map(|trace| (trace.header, trace.events)),
         }
     }
 
@@ -126,10 +118,6 @@ impl Run for Restored {
         let (mut header, events) = self.run.trace.clone()?;
         header.lab = lab.to_owned();
         Some(Trace { header, events })
-    }
-
-    fn labeled_trace(&self, lab: &str) -> Option<LabeledTrace> {
-        Some(LabeledTrace { trace: self.trace(lab)?, labels: self.run.labels.iter().cloned().collect() })
     }
 }
 

@@ -67,7 +67,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
 pub(crate) use stepping::Input;
 
-pub use crate::deprecated::sim::*;
 pub use faults::FaultId;
 pub use snapshot::{ActiveFault, ClockSkew, Link, Network, NodeState, NodeStatus};
 

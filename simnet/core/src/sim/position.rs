@@ -7,7 +7,7 @@ use super::results::UNDELIVERED;
 use super::scenario::{Action, Deviation, End, Script, Verb};
 use super::{NodeStatus, Run, Sim};
 use crate::explain::diagram::label::{compact, format_nested};
-use crate::explain::labels::LabeledTrace;
+use crate::explain::trace::Trace;
 use crate::judge::monitor::{Judgement, Violation};
 use crate::node::log_row::LogRow;
 use crate::node::process::{Observe, Process};
@@ -215,7 +215,7 @@ impl<P: Observe> Sim<P> {
             self.add_state(id, summary);
         }
         let line = self.playback().last_line();
-        let trace = self.labeled_trace(lab);
+        let trace = self.trace(lab);
         Ok(complete(Position { appended, line, ..position }, self, trace))
     }
 
@@ -360,12 +360,12 @@ fn append_wait(script: &mut Script, wait_ms: u64) -> String {
 }
 
 /// Adds the trace and the verdict of `run` to `position`.
-fn complete(position: Position, run: &dyn Run, trace: Option<LabeledTrace>) -> Position {
+fn complete(position: Position, run: &dyn Run, trace: Option<Trace>) -> Position {
     let results = run.results();
     let mut text = Vec::new();
     if let Some(mut labeled) = trace {
         // The user may still deliver these messages.
-        for event in labeled.trace.events.iter_mut() {
+        for event in labeled.events.iter_mut() {
             if event.why.as_deref() == Some(UNDELIVERED) {
                 event.why = None;
             }

@@ -5,7 +5,6 @@ use super::faults::FaultState;
 use super::scenario::{End, Script, Step};
 use super::script::Playback;
 use super::{Sim, Size};
-use crate::explain::labels::{LabeledTrace, Labels};
 use crate::explain::record::Recorder;
 use crate::explain::trace::{Header, Kind, Trace};
 use crate::explain::world_kind::WorldKind;
@@ -59,11 +58,6 @@ pub struct Results<'a> {
 pub trait Run {
     fn results(&self) -> Results<'_>;
     fn trace(&self, lab: &str) -> Option<Trace>;
-
-    /// Like [`trace`](Self::trace), with the labels of the messages and outputs.
-    fn labeled_trace(&self, lab: &str) -> Option<LabeledTrace> {
-        Some(LabeledTrace { trace: self.trace(lab)?, labels: Labels::new() })
-    }
 }
 
 impl<P: Process> Run for Sim<P> {
@@ -73,11 +67,6 @@ impl<P: Process> Run for Sim<P> {
 
     fn trace(&self, lab: &str) -> Option<Trace> {
         Sim::trace(self, lab)
-    }
-
-    fn labeled_trace(&self, lab: &str) -> Option<LabeledTrace> {
-        let labels = self.recording.recorder.as_ref()?.labels();
-        Some(LabeledTrace { trace: Sim::trace(self, lab)?, labels })
     }
 }
 

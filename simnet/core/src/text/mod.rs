@@ -21,7 +21,6 @@ mod shell;
 mod terminal;
 pub(crate) mod write;
 
-pub use crate::deprecated::text::*;
 #[doc(hidden)]
 pub use file::open_records;
 pub use file::{MAX_FILE_BYTES, NotText, TextError, decode, open, read, stdin_lines};

@@ -195,16 +195,9 @@ impl Placed {
         conditions.over(Box::new(self.routed()))
     }
 
-    /// Builds a network model that routes messages over the links as [`hub`](Self::hub) does, but as
-    /// [TCP-like streams](Streamed), which retransmit lost packets.
-    pub fn stream_hub<M: Message>(&self, conditions: &NetworkConditions) -> Box<dyn Hub<M>> {
-        streams_over(self.routed(), conditions)
-    }
-
-    /// Like [`hub`](Self::hub) if `has_datagrams`, and else like [`stream_hub`](Self::stream_hub). Also returns
-    /// the counters in which that hub records the traffic on each link.
-    #[doc(hidden)]
-    pub fn counting_hub<M: Message>(
+    /// Like [`hub`](Self::hub) if `has_datagrams`, and else with [TCP-like streams](Streamed), which retransmit lost
+    /// packets. Also returns the counters in which that hub records the traffic on each link.
+    pub fn transport_hub<M: Message>(
         &self,
         conditions: &NetworkConditions,
         has_datagrams: bool,

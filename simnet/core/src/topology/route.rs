@@ -380,7 +380,7 @@ mod tests {
         let lossy = Quality { loss: Some(Chance::percent(10)), ..quality(5) };
         let sent: Vec<(u64, usize)> = (0..500).map(|number| (number * 20 * MS, number as usize)).collect();
         let (times, sim) = arrivals_by(&Topology::single(2).with_links(lossy), &sent, |placed| {
-            placed.stream_hub(&NetworkConditions::default())
+            placed.transport_hub(&NetworkConditions::default(), false).0
         });
         // The handshake takes a round trip of 20 ms, and no message is lost or reordered.
         assert!(times[0] >= 30 * MS, "{}", times[0]);
@@ -392,7 +392,7 @@ mod tests {
     }
 
     fn stream_arrivals(topology: &Topology, sent: &[(u64, usize)]) -> (Vec<u64>, Sim<Sink>) {
-        arrivals_by(topology, sent, |placed| placed.stream_hub(&NetworkConditions::default()))
+        arrivals_by(topology, sent, |placed| placed.transport_hub(&NetworkConditions::default(), false).0)
     }
 
     #[test]
@@ -485,7 +485,7 @@ mod tests {
         let nodes: Vec<NodeId> = (0..4).map(|number| cluster.node(format!("n{number}"), || Sink)).collect();
         let topology: Topology = serde_json::from_str(topology).unwrap();
         let placed = topology.place(&Placement::default(), cluster.names(), 1).unwrap();
-        let (hub, counters) = placed.counting_hub(&NetworkConditions::default(), true);
+        let (hub, counters) = placed.transport_hub(&NetworkConditions::default(), true);
         let mut sim = Sim::new(1, &cluster).with_hub(hub);
         for receiver in receivers {
             sim.inject(nodes[0], NodeId(*receiver), Data(vec![0; 932]));

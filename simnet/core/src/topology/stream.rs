@@ -314,7 +314,7 @@ impl Streamed {
     /// Creates a hub whose connections use the links of `routed`.
     ///
     /// Fast retransmit moves the deliveries of earlier messages forward, so do not wrap this hub in one that adds
-    /// delays or copies. [`Placed::stream_hub`](super::Placed::stream_hub) supports those.
+    /// delays or copies. [`Placed::transport_hub`](super::Placed::transport_hub) supports those.
     pub fn over(routed: Routed) -> Self {
         Streamed { routed, connections: BTreeMap::new(), repairs_earlier_messages: true }
     }

@@ -33,7 +33,6 @@
 mod pages;
 
 use crate::ChildGuard;
-pub use crate::deprecated::handout::*;
 pub use pages::{Page, page_names, read_pages};
 use std::fs;
 use std::io::{BufRead, BufReader, Read};

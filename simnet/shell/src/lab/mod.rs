@@ -42,7 +42,7 @@
 //! #         fn rules(&self) -> Rules { Rules }
 //! #         fn draw(_: &mut Random) -> Self { Roles {} }
 //! #         fn swarm(&self) -> Swarm { Swarm::default() }
-//! #         fn patience(&self) -> Duration { Duration::from_secs(1) }
+//! #         fn liveness_timeout(&self) -> Duration { Duration::from_secs(1) }
 //! #         fn is_done(&self, progress: &Progress<'_, Node>) -> bool { !progress.outputs().is_empty() }
 //! #         fn outcome<'a>(&self, _: &Outputs<Self>, _: &dyn Fn(NodeId) -> Option<&'a Node>) -> serde_json::Map<String, serde_json::Value> { Default::default() }
 //! #         fn small() -> Self { Roles {} }
@@ -88,7 +88,6 @@
 //! | `protocol/` | what a lab declares |
 //! | `operations/` | the log of operations, and the measures |
 
-pub use crate::deprecated::lab::*;
 pub(crate) mod commands;
 pub(crate) mod execution;
 pub mod experiment;

@@ -75,5 +75,3 @@ async fn or_never<F: Future>(future: Option<F>) -> F::Output {
         None => std::future::pending().await,
     }
 }
-
-pub use crate::deprecated::local::*;

@@ -26,7 +26,6 @@ mod outline;
 mod relevance;
 mod timeline;
 
-pub use crate::deprecated::diagram::*;
 #[doc(hidden)]
 pub use excerpt::excerpt;
 pub use outline::{Entry, Outline, Shape};

@@ -2,7 +2,6 @@
 
 use super::{Explained, verdict};
 use crate::explain::diagram::label::{clean, compact, fields, format_nested};
-use crate::explain::labels::Labels;
 use crate::explain::trace::{Event, Kind, Trace};
 use crate::node::Name;
 use serde_json::{Map, Number, Value, json};
@@ -23,13 +22,13 @@ const EVENTS_AFTER_VIOLATION: usize = 1_000;
 pub fn json(run: &Explained<'_>) -> String {
     let mut runs = Vec::new();
     if let Some((trace, removed)) = run.shrunk {
-        runs.push(run_json("shortened", trace, run.shrunk_labels, removed));
+        runs.push(run_json("shortened", trace, removed));
     }
-    runs.push(run_json("original", run.original, run.original_labels, &[]));
+    runs.push(run_json("original", run.original, &[]));
     json!({ "test": run.test, "replay": run.replay, "runs": runs }).to_string()
 }
 
-fn run_json(title: &str, trace: &Trace, labels: &Labels, removed: &[String]) -> Value {
+fn run_json(title: &str, trace: &Trace, removed: &[String]) -> Value {
     let header = &trace.header;
     let included = included_events(trace);
     let violation = verdict::first_violation(trace)
@@ -46,7 +45,7 @@ fn run_json(title: &str, trace: &Trace, labels: &Labels, removed: &[String]) -> 
         "broken": violation,
         "before": included.start,
         "after": trace.events.len() - included.end,
-        "events": trace.events[included].iter().map(|event| event_json(event, labels)).collect::<Vec<_>>(),
+        "events": trace.events[included].iter().map(event_json).collect::<Vec<_>>(),
     })
 }
 
@@ -65,7 +64,7 @@ fn included_events(trace: &Trace) -> Range<usize> {
 /// in the list. `summary` is the label, or else the body in the compact notation of diagrams. Beside a label, that
 /// notation is in `whole`, for the search. A state event also has `fields`
 /// (the flattened state), and a violation has `facts` (labeled values such as `expected` and `got`).
-fn event_json(event: &Event, labels: &Labels) -> Value {
+fn event_json(event: &Event) -> Value {
     let mut object = Map::new();
     let mut put = |name: &str, value: Option<Value>| {
         if let Some(value) = value {
@@ -94,7 +93,7 @@ fn event_json(event: &Event, labels: &Labels) -> Value {
         body => {
             let name = event.name.as_deref().unwrap_or("");
             let whole = body.as_ref().map(|body| fields(name, Some(body)).into());
-            if let Some(label) = labels.get(&event.seq) {
+            if let Some(label) = &event.label {
                 put("summary", Some(clean(label).into()));
                 put("whole", whole);
             } else {

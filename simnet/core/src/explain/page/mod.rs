@@ -38,7 +38,6 @@ pub use data::json as run_json;
 pub use escape::escape_html;
 
 use crate::explain::diagram;
-use crate::explain::labels::{LabeledTrace, Labels, with_labels_as_bodies};
 use crate::explain::trace::Trace;
 use std::io::{self, Write};
 use std::path::Path;
@@ -83,10 +82,8 @@ const TEXT_DIAGRAM_OPTIONS: diagram::Options =
 #[derive(Clone, Copy, Debug)]
 pub struct Explained<'a> {
     original: &'a Trace,
-    original_labels: &'a Labels,
     /// The shrunk run, and descriptions of what shrinking removed.
     shrunk: Option<(&'a Trace, &'a [String])>,
-    shrunk_labels: &'a Labels,
     test: Option<&'a str>,
     replay: Option<&'a str>,
 }
@@ -94,26 +91,7 @@ pub struct Explained<'a> {
 impl<'a> Explained<'a> {
     /// Starts from the trace of the original run.
     pub fn of(original: &'a Trace) -> Self {
-        static NONE: Labels = Labels::new();
-        Explained {
-            original,
-            original_labels: &NONE,
-            shrunk: None,
-            shrunk_labels: &NONE,
-            test: None,
-            replay: None,
-        }
-    }
-
-    /// Like [`of`](Self::of), for a trace with labels.
-    #[doc(hidden)]
-    pub fn of_labeled(original: &'a LabeledTrace) -> Self {
-        Explained { original_labels: &original.labels, ..Self::of(&original.trace) }
-    }
-
-    /// Like [`shrunk_to`](Self::shrunk_to), for a trace with labels.
-    pub(crate) fn shrunk_to_labeled(self, shrunk: &'a LabeledTrace, removed: &'a [String]) -> Self {
-        Explained { shrunk_labels: &shrunk.labels, ..self.shrunk_to(&shrunk.trace, removed) }
+        Explained { original, shrunk: None, test: None, replay: None }
     }
 
     /// Adds a shrunk run with the same violation, which the page shows first. `removed` describes what
@@ -142,8 +120,7 @@ impl<'a> Explained<'a> {
 
     /// Draws that run as text, for browsers without JavaScript.
     fn text_diagram(&self) -> String {
-        let labels = if self.shrunk.is_some() { self.shrunk_labels } else { self.original_labels };
-        diagram::render(&with_labels_as_bodies(self.shown(), labels), &TEXT_DIAGRAM_OPTIONS)
+        diagram::render(&self.shown().for_diagram(), &TEXT_DIAGRAM_OPTIONS)
     }
 }
 

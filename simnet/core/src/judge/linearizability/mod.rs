@@ -51,7 +51,6 @@ mod objects;
 mod search;
 mod turns;
 
-pub use crate::deprecated::linearizability::*;
 pub use objects::{
     Consensus, ConsensusOp, Keyed, Queue, QueueOp, QueueRet, Register, RegisterOp, RegisterRet,
 };

@@ -48,7 +48,6 @@ mod read;
 mod step;
 mod write;
 
-pub use crate::deprecated::scenario::*;
 pub use play::{DEVIATION_HEADER, Deviation, End, Played};
 pub(crate) use read::STEP_US;
 pub use read::{ReadError, VERSION, is_step};

@@ -85,7 +85,7 @@ impl<P: Process> Played<P> {
 
     /// Renders the run as a space-time diagram.
     pub fn diagram(&self) -> String {
-        match self.sim.labeled_trace("scenario") {
+        match self.sim.trace("scenario") {
             Some(trace) => diagram::render(&trace.for_diagram(), &diagram::Options::default()),
             None => String::new(),
         }

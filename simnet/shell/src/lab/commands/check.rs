@@ -36,10 +36,10 @@ pub(crate) struct Arguments {
     #[arg(long)]
     no_symmetry: bool,
     /// Keep obsolete messages, which can no longer have any effect, in the state
-    #[arg(long, alias = "keep-spent")]
+    #[arg(long)]
     keep_obsolete: bool,
     /// Stop after visiting this many states
-    #[arg(long, alias = "most-states", value_name = "N")]
+    #[arg(long, value_name = "N")]
     max_states: Option<usize>,
     /// If an invariant is violated, write the counterexample's trace to this file
     #[arg(long, value_name = "FILE")]

@@ -20,7 +20,6 @@ use crate::local::run::world::World;
 use crate::local::wire::fault_injector::WireFaults;
 use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, bail};
-use simnet_core::labels::LabeledTrace;
 use simnet_core::monitor::Judgement;
 use simnet_core::report::{INTERRUPTED, RunReport, real_us_since, wall_clock};
 use simnet_core::trace::Trace;
@@ -113,7 +112,7 @@ struct Runner<'a> {
 struct FinishedRun {
     result: LiveRunResult,
     /// The trace with its labels, if it is saved or drawn.
-    labeled: Option<LabeledTrace>,
+    labeled: Option<Trace>,
     host_load: Option<HostLoad>,
     notes: Notes,
     real_us: u64,
@@ -170,7 +169,7 @@ impl Runner<'_> {
     }
 
     /// Labels `trace`, and writes it to the file of `--trace`. Returns `None` if it is neither saved nor drawn.
-    fn label_and_save(&self, trace: &Trace) -> anyhow::Result<Option<LabeledTrace>> {
+    fn label_and_save(&self, trace: &Trace) -> anyhow::Result<Option<Trace>> {
         let path = self.arguments.trace.as_deref();
         if path.is_none() && !run_report::is_drawn(self.arguments, self.conditions.locations.names.len()) {
             return Ok(None);

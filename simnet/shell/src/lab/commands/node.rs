@@ -183,7 +183,7 @@ fn serve(
         traces: arguments.trace.clone(),
         delay: delay(arguments.delay),
         halt_after: None,
-        tell_of: None,
+        watched_message: None,
     };
 
     let mut within = arguments.timeout.map(Duration::from_secs);

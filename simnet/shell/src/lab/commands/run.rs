@@ -49,7 +49,7 @@ pub(crate) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     let topology = file.topology.take();
     let mentions_multicast = topology.as_ref().is_some_and(|topology| topology.multicast.is_some());
     let placement = file.placement.take();
-    let experiment = file.experiment((protocol.weather)());
+    let experiment = file.experiment((protocol.default_network)());
 
     let invalid = |error| anyhow!("{}: {error}", shown(path));
     setup.check().map_err(invalid)?;
@@ -175,7 +175,7 @@ fn simulated(
     log.save(arguments.operations.as_deref(), &conditions.locations.names)?;
     drop(log);
 
-    let recorded = sim.labeled_trace(shell.lab);
+    let recorded = sim.trace(shell.lab);
     if let (Some(path), Some(trace)) = (&arguments.trace, &recorded) {
         trace.save(path).with_context(|| format!("cannot write {}", path.display()))?;
     }

@@ -46,7 +46,7 @@ pub(crate) struct Arguments {
     pub kill_after: Option<String>,
     /// With --kill-after: restart on an empty data directory. The node loses its state, which the invariants
     /// should detect
-    #[arg(long, alias = "forget", requires = "kill_after")]
+    #[arg(long, requires = "kill_after")]
     pub wipe: bool,
     /// On Mininet: also run a shell command on a host until the run ends, as in 'h2 ping h4'. Repeat the flag for
     /// more commands

@@ -4,9 +4,9 @@ use crate::lab::commands::run_arguments::Arguments;
 use crate::lab::commands::shell::Shell;
 use crate::lab::result::{outcome, page, terminal, timeline};
 use simnet_core::diagram::{self, Options, Outline};
-use simnet_core::labels::LabeledTrace;
 use simnet_core::report::{RunReport, print_error};
 use simnet_core::text::quoted;
+use simnet_core::trace::Trace;
 use std::io::{self, IsTerminal, Write, stdout};
 
 /// The largest cluster that gets a diagram. More nodes do not fit side by side, and tracing them would take
@@ -31,7 +31,7 @@ pub(crate) fn print_report(
     shell: &Shell,
     arguments: &Arguments,
     report: &RunReport<'_>,
-    trace: Option<&LabeledTrace>,
+    trace: Option<&Trace>,
 ) -> u8 {
     let outcome = outcome::parse(&report.to_json().to_string());
     if !is_interactive(arguments) {
@@ -42,7 +42,7 @@ pub(crate) fn print_report(
     let status = report.status();
     let mut text = String::new();
     if let Some(labeled) = trace
-        && labeled.trace.header.nodes.len() <= MAX_DIAGRAM_NODES
+        && labeled.header.nodes.len() <= MAX_DIAGRAM_NODES
     {
         let trace = &labeled.for_diagram();
         let width = terminal::width();

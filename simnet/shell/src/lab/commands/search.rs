@@ -8,10 +8,10 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use simnet_core::adversary::{Adversary, Counterexample, EVENTS_PER_SEED, Finding};
 use simnet_core::campaign::{TestId, failures_dir, parse_seed};
-use simnet_core::labels::LabeledTrace;
 use simnet_core::page::{self, Explained};
 use simnet_core::report::{INVARIANT_VIOLATED, UNDECIDED, print_line};
 use simnet_core::text::{self, plural};
+use simnet_core::trace::Trace;
 use simnet_core::{Violation, diagram, panics};
 use std::io::Write;
 use std::path::PathBuf;
@@ -161,7 +161,7 @@ impl SearchCommand<'_> {
         &self,
         seed: u64,
         counterexample: &Counterexample,
-        trace: &LabeledTrace,
+        trace: &Trace,
         replay: &str,
     ) -> anyhow::Result<(PathBuf, PathBuf)> {
         let stem = failures_dir(self.shell.lab).join(format!("search-{seed}"));
@@ -172,7 +172,7 @@ impl SearchCommand<'_> {
 
         text::write(&scenario_path, |file| write!(file, "{scenario}"))
             .and_then(|()| trace.save(&stem.with_extension("jsonl")))
-            .and_then(|()| page::write(&Explained::of_labeled(trace).replayed_by(replay), &page_path))
+            .and_then(|()| page::write(&Explained::of(trace).replayed_by(replay), &page_path))
             .with_context(|| format!("could not write {}.*; next: {replay}", stem.display()))?;
         Ok((scenario_path, page_path))
     }

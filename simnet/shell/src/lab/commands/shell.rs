@@ -30,7 +30,7 @@ pub(crate) struct Protocol {
     pub aliases: &'static [&'static str],
     pub transport: TransportKind,
     pub storm_test: &'static str,
-    pub weather: fn() -> NetworkConditions,
+    pub default_network: fn() -> NetworkConditions,
     pub small: fn() -> Box<dyn ErasedSetup>,
     /// Reads the protocol's parameters from the `[roles]` table of an experiment file, or returns the
     /// defaults if there is no file.
@@ -61,7 +61,7 @@ impl Shell {
             aliases: S::ALIASES,
             transport: S::TRANSPORT,
             storm_test: S::STORM_TEST,
-            weather: S::weather,
+            default_network: S::default_network,
             small: || erased(S::small()),
             read: |path| match path {
                 Some(path) => experiment::roles::<S>(path).map(erased),

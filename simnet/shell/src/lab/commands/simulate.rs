@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
     threads: Option<u16>,
     /// Measure the parallel speedup: run the seeds 5 times each on one thread and on all threads, and print
     /// the medians
-    #[arg(long, alias = "speed-up")]
+    #[arg(long)]
     speedup: bool,
     /// Run only one shard of the seeds, such as 0/4 (the first of four). Combine the shards with
     /// `cargo course merge`

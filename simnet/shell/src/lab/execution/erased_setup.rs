@@ -32,7 +32,6 @@ use serde_json::{Map, Value};
 use simnet_core::campaign::Trial;
 use simnet_core::checked::AnyQuestion;
 use simnet_core::cluster::Roster;
-use simnet_core::labels::LabeledTrace;
 use simnet_core::monitor::Judgement;
 use simnet_core::sim::{Run, TimedOutput};
 use simnet_core::topology::Placed;
@@ -100,9 +99,9 @@ pub(crate) trait ErasedSetup: Sync {
     /// Returns the label of an event in a trace of this protocol.
     fn label_of(&self, event: &Event, names: &Names) -> Option<String>;
     /// Adds the labels to a trace of this protocol.
-    fn labeled(&self, trace: Trace) -> LabeledTrace {
+    fn labeled(&self, trace: Trace) -> Trace {
         let names = Names::from_list(&trace.header.nodes);
-        LabeledTrace::new(trace, &|event| self.label_of(event, &names))
+        trace.with_labels(&|event| self.label_of(event, &names))
     }
     /// Runs one node of a cluster, in a child process that the `run` command started.
     fn play(&self, options: &Options) -> Result<(), NodeError>;
@@ -224,7 +223,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         let mut sim = sim.counting_bytes().with_max_message_bytes(self.0.longest_message(*transport));
         let mut counted = None;
         if let Some(placed) = placed {
-            let (hub, counters) = placed.counting_hub(&storm.weather, transport.has_datagrams());
+            let (hub, counters) = placed.transport_hub(&storm.weather, transport.has_datagrams());
             sim = sim.with_hub(hub).described(format!("{description}; {placed}"));
             counted = Some((counters, placed.graph()));
         }
@@ -306,7 +305,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
                     output: Deserialize::deserialize(output)?,
                 }),
                 RunEvent::Killed(node) => outputs_before_start[node.index()] = None,
-                RunEvent::StartedAgain(node) => outputs_before_start[node.index()] = Some(node_outputs.len()),
+                RunEvent::Restarted(node) => outputs_before_start[node.index()] = Some(node_outputs.len()),
             }
             let life = |node: NodeId| outputs_before_start[node.index()];
             Ok(!more_follow && self.0.is_done(&Progress::continuing(&node_outputs, &life, &folds)))

@@ -57,7 +57,7 @@ pub struct File<R: Default> {
     pub roles: R,
     /// The network conditions while no fault is active: the `[network]` table, which may also be called
     /// `[weather]`.
-    pub weather: Option<NetworkConditions>,
+    pub network: Option<NetworkConditions>,
     /// Hosts, switches and links: see [`simnet_core::topology`].
     pub topology: Option<Topology>,
     /// The assignment of nodes to hosts.
@@ -117,9 +117,9 @@ impl<R: Default> TryFrom<RawFile<R>> for File<R> {
 impl<R: Default> RawFile<R> {
     fn into_file(self) -> File<R> {
         let RawFile { title, seed, protocol, roles, topology, placement, faults, limit, .. } = self;
-        let weather = self.network.or(self.weather);
+        let network = self.network.or(self.weather);
         let sync = self.sync.unwrap_or(Delay::NONE);
-        File { title, seed, protocol, roles, weather, topology, placement, sync, faults, limit }
+        File { title, seed, protocol, roles, network, topology, placement, sync, faults, limit }
     }
 }
 
@@ -141,10 +141,10 @@ impl<R: Default> Default for File<R> {
 }
 
 impl<R: Default> File<R> {
-    /// Converts the file to an experiment. `weather` is used if the file has no `[network]` table.
-    pub fn experiment(self, weather: NetworkConditions) -> Experiment<R> {
+    /// Converts the file to an experiment. `default_network` is used if the file has no `[network]` table.
+    pub fn experiment(self, default_network: NetworkConditions) -> Experiment<R> {
         let File { title, roles, sync, faults, limit, .. } = self;
-        Experiment { title, roles, weather: self.weather.unwrap_or(weather), sync, faults, limit }
+        Experiment { title, roles, network: self.network.unwrap_or(default_network), sync, faults, limit }
     }
 }
 
@@ -219,10 +219,10 @@ pub fn seed(path: &Path) -> anyhow::Result<Option<u64>> {
 /// # Errors
 /// See [`read`].
 pub fn read_file<R: Default + DeserializeOwned>(path: &Path) -> anyhow::Result<File<R>> {
-    let File { title, seed, protocol, roles: _, weather, topology, placement, sync, faults, limit } =
+    let File { title, seed, protocol, roles: _, network, topology, placement, sync, faults, limit } =
         shared(Some(path))?;
     let roles = roles(path)?;
-    Ok(File { title, seed, protocol, roles, weather, topology, placement, sync, faults, limit })
+    Ok(File { title, seed, protocol, roles, network, topology, placement, sync, faults, limit })
 }
 
 /// Reads the keys that all labs share, or returns their defaults if `path` is `None`.
@@ -374,9 +374,9 @@ mod tests {
     #[test]
     fn experiment_accepts_a_network_or_a_weather_table_but_not_both() {
         let parse = toml::from_str::<File<IgnoredAny>>;
-        let network = parse("[network]\nloss = \"10%\"\n").unwrap().weather;
+        let network = parse("[network]\nloss = \"10%\"\n").unwrap().network;
         assert!(network.is_some());
-        assert_eq!(parse("[weather]\nloss = \"10%\"\n").unwrap().weather, network);
+        assert_eq!(parse("[weather]\nloss = \"10%\"\n").unwrap().network, network);
         let error = parse("[network]\n[weather]\n").unwrap_err().to_string();
         assert!(error.contains("two names for the same table"), "{error}");
     }

@@ -100,7 +100,7 @@ impl Plan {
     fn permanent_faults(&self) -> Vec<String> {
         let mut keys = Vec::new();
         let WireFaults { drop, duplicate, reorder } =
-            self.0.weather.as_ref().map(WireFaults::from).unwrap_or_default();
+            self.0.network.as_ref().map(WireFaults::from).unwrap_or_default();
         for (key, chance) in PACKET_KEYS.into_iter().zip([drop, duplicate, reorder]) {
             if chance != Chance::NEVER {
                 keys.push(key.to_string());

@@ -83,14 +83,6 @@ impl Stopwatch {
         }
     }
 
-    /// Like [`abandon`](Self::abandon), for the oldest pending request that started at `node`.
-    #[doc(hidden)]
-    pub fn abandon_oldest(&mut self, node: NodeId) {
-        if let Some(index) = self.oldest_pending(node) {
-            self.abandon_at(index);
-        }
-    }
-
     /// Like [`start`](Self::start), but `key` refers to a new request even if an earlier one had that key.
     #[doc(hidden)]
     pub fn start_anew(&mut self, key: impl Hash) {

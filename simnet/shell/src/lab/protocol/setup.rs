@@ -126,27 +126,27 @@ pub trait Setup:
     fn swarm(&self) -> Swarm;
 
     /// Returns the network conditions to use if the experiment has no `[network]` table.
-    fn weather() -> NetworkConditions {
+    fn default_network() -> NetworkConditions {
         NetworkConditions::default()
     }
 
     /// Removes the faults that the protocol's failure model excludes from `storm`, a randomly generated fault
     /// schedule. See [`keep_links_reliable`](crate::lab::keep_links_reliable) for an example.
-    fn tame(&self, storm: &mut Storm) {
+    fn restrict_faults(&self, storm: &mut Storm) {
         let _ = storm;
     }
 
     /// Runs the fault injection phase for `length`. Random faults rarely strike a protocol in its most
     /// vulnerable states, so an implementation can watch the nodes here and partition or crash one at the
     /// critical moment.
-    fn endure(&self, sim: &mut Sim<Self::Node>, length: Duration) {
+    fn run_fault_phase(&self, sim: &mut Sim<Self::Node>, length: Duration) {
         sim.run_for(length);
     }
 
     /// Runs the fault-free phase until `done` reports that the goal is reached. Override this to check
     /// stronger guarantees, such as electing a leader within a deadline.
     fn recover(&self, sim: &mut Sim<Self::Node>, done: &mut dyn FnMut(&Sim<Self::Node>) -> bool) {
-        sim.must_reach(Self::GOAL, self.patience(), done);
+        sim.must_reach(Self::GOAL, self.liveness_timeout(), done);
     }
 
     /// Selects the nodes that must make progress in the fault-free phase. All other nodes stay down. `usable`
@@ -157,7 +157,7 @@ pub trait Setup:
     }
 
     /// Returns the liveness timeout: the time within which the goal must be reached once the faults stop.
-    fn patience(&self) -> Duration;
+    fn liveness_timeout(&self) -> Duration;
 
     /// Returns whether the outputs show that the workload is complete. A node that has crashed permanently
     /// does not have to finish.

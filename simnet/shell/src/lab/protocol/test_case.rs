@@ -45,13 +45,13 @@ impl<S: Setup> TestCase<S> {
     pub fn in_a_storm_of(swarm: &Swarm, setup: S, length: Duration, random: &mut Random) -> Self {
         let nodes = setup.cluster().roster().names.clone();
         let mut storm = Swarm { nodes, length, ..swarm.clone() }.generate(random);
-        setup.tame(&mut storm);
+        setup.restrict_faults(&mut storm);
         TestCase { setup, storm, length }
     }
 
     /// Creates a test case for `setup` that injects no faults and lasts at most 10 seconds.
     pub fn fault_free(setup: S) -> Self {
-        let storm = Storm { weather: S::weather(), ..Storm::fault_free() };
+        let storm = Storm { default_network: S::default_network(), ..Storm::fault_free() };
         TestCase { setup, storm, length: Duration::from_secs(10) }
     }
 
@@ -87,7 +87,7 @@ impl<S: Setup> TestCase<S> {
     /// Runs only the fault injection phase, which tests safety but not liveness.
     pub fn check_safety(&self, trial: &Trial) -> Sim<S::Node> {
         let mut sim = self.begin(trial);
-        self.setup.endure(&mut sim, self.length);
+        self.setup.run_fault_phase(&mut sim, self.length);
         self.judge(&mut sim);
         sim
     }
@@ -96,7 +96,7 @@ impl<S: Setup> TestCase<S> {
     /// [`Setup::GOAL`].
     pub fn check_safety_and_liveness(&self, trial: &Trial) -> Sim<S::Node> {
         let mut sim = self.begin(trial);
-        self.setup.endure(&mut sim, self.length);
+        self.setup.run_fault_phase(&mut sim, self.length);
         let core = self.setup.core(&self.usable(&sim), &mut Random::new(trial.seed, Purpose::Workload));
         self.stop_faults(&mut sim, &core);
         self.setup.recover(&mut sim, &mut self.when_done());
@@ -111,7 +111,7 @@ impl<S: Setup> TestCase<S> {
     /// `sim` is the result of [`begin`](Self::begin), to which the caller may have added limits and monitors.
     ///
     /// All other nodes with intact storage take part in the fault-free phase. The workload counts as done there,
-    /// so [`Setup::recover`] must check that the replicas converge. [`Setup::endure`] is not called, because the
+    /// so [`Setup::recover`] must check that the replicas converge. [`Setup::run_fault_phase`] is not called, because the
     /// elections that a nemesis causes would repair the replicas too.
     pub fn check_convergence(&self, mut sim: Sim<S::Node>) -> Sim<S::Node> {
         let random = &mut Random::new(sim.seed(), Purpose::Placement);

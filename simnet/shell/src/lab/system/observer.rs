@@ -172,7 +172,7 @@ impl<'a> Observer<'a> {
                 self.end_process(node, false);
                 self.set_leadership(node, self.now_us, false);
             }
-            RunEvent::StartedAgain(node) => {
+            RunEvent::Restarted(node) => {
                 self.nodes[node.index()].is_down = false;
                 self.nodes[node.index()].has_finished = false;
                 self.ending = None;

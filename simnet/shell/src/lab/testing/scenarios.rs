@@ -7,9 +7,9 @@
 //! ```
 
 use simnet_core::explorer::{Advance, Position, Request, Response};
-use simnet_core::labels::LabeledTrace;
 use simnet_core::random::{Purpose, Random, RandomSource};
 use simnet_core::trace::Name;
+use simnet_core::trace::Trace;
 use simnet_core::{Scenario, diagram, text};
 use std::path::Path;
 use std::process::Command;
@@ -83,7 +83,7 @@ fn must_hold(program: &str, path: &Path, scenario: String) -> Position {
     let position = ask(program, scenario, Advance::default(), &location)
         .unwrap_or_else(|deviation| panic!("{deviation}\n{location}"));
     if let Some(violation) = &position.violation {
-        let trace = LabeledTrace::read(&mut position.trace.as_bytes()).expect("the trace should parse");
+        let trace = Trace::read(&mut position.trace.as_bytes()).expect("the trace should parse");
         panic!(
             "{violation}\n{location}\n\n{}",
             diagram::render(&trace.for_diagram(), &diagram::Options::default())

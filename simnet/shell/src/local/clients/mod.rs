@@ -71,8 +71,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-pub use crate::deprecated::local_clients::*;
-
 /// The number of file descriptors that [`Limits::default`] reserves for the node's files and its connections
 /// to other nodes.
 pub const RESERVED_DESCRIPTORS: usize = 100;

@@ -13,7 +13,7 @@ pub enum FromNode {
     Listening(SocketAddr),
     /// The process emitted this output.
     Output(Value),
-    /// The node received a message of the type that [`Options::tell_of`](super::node::Options::tell_of) asks
+    /// The node received a message of the type that [`Options::watched_message`](super::node::Options::watched_message) asks
     /// it to report. Holds the sender's name.
     Heard(String),
     /// The node has sent the message that [`Options::halt_after`](super::node::Options::halt_after) names,

@@ -479,6 +479,7 @@ impl<P: Process> Engine<P> {
             body: detail.body,
             why: detail.why,
             clock: Some(self.clock.clone()),
+            label: None,
         });
     }
 }

@@ -35,8 +35,6 @@ use tokio::task::coop::unconstrained;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-pub use crate::deprecated::local_node::*;
-
 /// The maximum time that a node waits for the run's start time.
 pub(in crate::local) const MAX_START_DELAY: Duration = Duration::from_secs(1);
 
@@ -74,7 +72,7 @@ pub struct Options {
     pub halt_after: Option<String>,
     /// The name of a message type to watch for. The node reports the sender of each such message that it
     /// receives, so that the parent process knows when to kill that sender.
-    pub tell_of: Option<String>,
+    pub watched_message: Option<String>,
 }
 
 impl fmt::Display for Options {
@@ -140,7 +138,7 @@ pub struct WireReport {
     /// The number of rejected connections and messages.
     pub refusals: u64,
     /// The number of datagrams affected by each injected fault.
-    pub mischief: InjectedFaults,
+    pub injected_faults: InjectedFaults,
 }
 
 impl AddAssign for WireReport {
@@ -149,9 +147,9 @@ impl AddAssign for WireReport {
         self.bytes_received += more.bytes_received;
         self.messages_dropped += more.messages_dropped;
         self.refusals += more.refusals;
-        self.mischief.dropped += more.mischief.dropped;
-        self.mischief.duplicated += more.mischief.duplicated;
-        self.mischief.reordered += more.mischief.reordered;
+        self.injected_faults.dropped += more.injected_faults.dropped;
+        self.injected_faults.duplicated += more.injected_faults.duplicated;
+        self.injected_faults.reordered += more.injected_faults.reordered;
     }
 }
 
@@ -171,7 +169,7 @@ pub enum Notification<'a, O> {
     Output(&'a O),
     /// The node has sent the message that [`Options::halt_after`] names, and is waiting to be killed.
     Halted,
-    /// A message of the watched type ([`Options::tell_of`]) arrived. Holds the sender's name.
+    /// A message of the watched type ([`Options::watched_message`]) arrived. Holds the sender's name.
     Heard(&'a Name),
 }
 
@@ -284,7 +282,7 @@ struct EventLoop<'a, I: ?Sized> {
     unshared_syncs: u32,
     /// Whether any message has been sent since the node last waited for an event.
     has_sent: bool,
-    /// The senders of received messages of the watched type ([`Options::tell_of`]) that have not been
+    /// The senders of received messages of the watched type ([`Options::watched_message`]) that have not been
     /// reported yet.
     watched_senders: Vec<Name>,
 }
@@ -406,7 +404,7 @@ pub(super) async fn run_with_hosts(
         bytes_received: counts.bytes_received(),
         messages_dropped: counts.messages_dropped(),
         refusals: counts.refusals(),
-        mischief: counts.injected_faults(),
+        injected_faults: counts.injected_faults(),
     };
     Ok(Report { tally: event_loop.inner.tally().clone(), wire })
 }
@@ -655,7 +653,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
                 self.halted = true;
             }
             if event.kind == Kind::Deliver
-                && self.options.tell_of.as_deref() == Some(name)
+                && self.options.watched_message.as_deref() == Some(name)
                 && let Some(sender) = &event.peer
             {
                 self.watched_senders.push(sender.clone());

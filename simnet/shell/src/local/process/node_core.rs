@@ -169,8 +169,8 @@ impl<P: Observe, T: FnMut(Notification<'_, P::Output>)> NodeCore for TypedCore<P
         let mut engine = engine.with_longest_message(options.transport.longest_message());
         if options.traces.is_some() {
             engine = engine.recording_views();
-        } else if options.halt_after.is_none() && options.tell_of.is_none() {
-            // Without a trace, events are needed only to detect the messages that `halt_after` and `tell_of`
+        } else if options.halt_after.is_none() && options.watched_message.is_none() {
+            // Without a trace, events are needed only to detect the messages that `halt_after` and `watched_message`
             // name. Neither option is set, so skip recording.
             engine = engine.without_events();
         }

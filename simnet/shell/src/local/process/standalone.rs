@@ -67,7 +67,7 @@ pub async fn run_standalone<P: Observe>(
         traces: standalone.traces,
         delay: Delay::NONE,
         halt_after: None,
-        tell_of: None,
+        watched_message: None,
     };
     // Every node needs a socket for simnet peers, although none will connect to this one.
     let bound = Bound::bind(TransportKind::Tcp, SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await;

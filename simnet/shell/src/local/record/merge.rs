@@ -126,7 +126,19 @@ pub(crate) fn crash_after(last: &Event) -> Event {
 
 /// Creates a synthetic event with no details.
 pub(crate) fn event(at: u64, kind: Kind, node: Option<Name>) -> Event {
-    Event { at, seq: 0, kind, node, peer: None, id: None, name: None, body: None, why: None, clock: None }
+    Event {
+        at,
+        seq: 0,
+        kind,
+        node,
+        peer: None,
+        id: None,
+        name: None,
+        body: None,
+        why: None,
+        clock: None,
+        label: None,
+    }
 }
 
 /// A topological sort of the nodes' events, which always yields the earliest event that depends on no unmerged

@@ -735,7 +735,7 @@ impl<'a> Driver<'a> {
         let step = action.and_then(|action| self.step_of(&action));
         self.injections
             .push(Injection { step, ..Injection::exact(event(micros(now), Kind::Restart, Some(name))) });
-        self.report(RunEvent::StartedAgain(node), false)
+        self.report(RunEvent::Restarted(node), false)
     }
 
     /// Pauses a node on behalf of `fault`, unless it is down or already paused.
@@ -852,7 +852,7 @@ impl<'a> Driver<'a> {
             traces: Some(traces(&host.folder)),
             delay: description.delay,
             halt_after,
-            tell_of: kill_trigger.map(|trigger| trigger.after.clone()),
+            watched_message: kill_trigger.map(|trigger| trigger.after.clone()),
         };
         let mut command = host.wrap((self.command)(&options)?);
         command.stderr(Stdio::inherit());

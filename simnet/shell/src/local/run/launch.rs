@@ -40,7 +40,7 @@ pub(super) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 pub enum NodeEvent {
     /// The process emitted this output.
     Output(Value),
-    /// The node received a message of the type that `Options::tell_of` asks it to report. Holds the sender's
+    /// The node received a message of the type that `Options::watched_message` asks it to report. Holds the sender's
     /// name.
     Heard(String),
     /// The node has sent the message that `Options::halt_after` names, and is waiting to be killed.
@@ -59,8 +59,6 @@ pub(super) enum Update {
     /// The node that was [started early](Launch::start_early) is ready.
     Ready,
 }
-
-pub use crate::deprecated::local_launch::*;
 
 /// The address that a node binds, and the address that it advertises to its peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -519,17 +517,6 @@ impl Launch {
             member.ended = true;
             member.child.kill().await
         })
-    }
-
-    /// Restarts a killed node with `command`, and sends its new address to all other nodes.
-    ///
-    /// # Errors
-    /// Fails if the command cannot be started, or the node is not listening within 60 s.
-    pub async fn start_again(&mut self, node: NodeId, command: Command) -> io::Result<()> {
-        self.respawn(node, command).await?;
-        self.await_listening(node).await?;
-        self.join(node).await;
-        Ok(())
     }
 
     /// Spawns `command` to replace a killed node. [`Update::Respawned`] follows once it is listening.

@@ -84,8 +84,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-pub use crate::deprecated::local_live_run::*;
-
 /// The configuration of a live run. Network conditions that have no field here are those of the real network.
 #[derive(Debug)]
 pub struct LiveRun<'a, P: Process> {
@@ -135,7 +133,7 @@ pub enum RunEvent<O> {
     /// A node was killed, and lost everything that it had not stored.
     Killed(NodeId),
     /// A killed node was restarted.
-    StartedAgain(NodeId),
+    Restarted(NodeId),
 }
 
 /// The result of a live run.
@@ -154,7 +152,7 @@ pub struct LiveRunResult {
 impl LiveRunResult {
     /// How often each kind of fault took effect.
     pub fn faults(&self) -> BTreeMap<&'static str, u64> {
-        let injected = self.wire.mischief;
+        let injected = self.wire.injected_faults;
         let all = [
             // A node may be killed before it has recorded anything, so use the kill counter instead of
             // counting crashes in the trace.
@@ -293,7 +291,7 @@ impl<'a, P: Process<Output: DeserializeOwned>> LiveRun<'a, P> {
             Ok(watch(match *run_event {
                 RunEvent::Told(node, ref output) => RunEvent::Told(node, Deserialize::deserialize(output)?),
                 RunEvent::Killed(node) => RunEvent::Killed(node),
-                RunEvent::StartedAgain(node) => RunEvent::StartedAgain(node),
+                RunEvent::Restarted(node) => RunEvent::Restarted(node),
             }))
         };
         let (result, _) = play(&description, world, &command, &mut watch, &mut Notes::default())?;

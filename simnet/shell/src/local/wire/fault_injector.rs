@@ -5,8 +5,6 @@ use serde::{Deserialize, Serialize};
 use simnet_core::random::{Chance, Purpose, Random, RandomSource};
 use simnet_core::swarm::NetworkConditions;
 
-pub use crate::deprecated::local_fault_injector::*;
-
 /// The probability of each fault, per datagram.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WireFaults {

@@ -33,8 +33,6 @@ use serde::{Deserialize, Serialize};
 use simnet_core::NodeId;
 use simnet_core::checksum::crc32c;
 
-pub use crate::deprecated::local_frame::*;
-
 /// The version of the format that this code writes, and the only one it reads.
 pub const VERSION: u8 = 1;
 /// The maximum length of a body, in bytes. A longer one is rejected before any memory is allocated for it.

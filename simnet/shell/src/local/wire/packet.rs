@@ -17,8 +17,6 @@
 use simnet_core::NodeId;
 use simnet_core::checksum::crc32c;
 
-pub use crate::deprecated::local_packet::*;
-
 /// The version of the format that this code writes, and the only one it reads.
 pub const VERSION: u8 = 1;
 /// The maximum message bytes in one packet, chosen so that the packet fits in an Ethernet frame with all

@@ -43,8 +43,6 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-pub use crate::deprecated::local_transport::*;
-
 /// The maximum number of messages in each peer's send queue, and in the receive queue.
 pub const QUEUE: usize = 4096;
 /// The maximum total bytes in one queue. It is large enough for the largest message.

@@ -80,15 +80,6 @@ impl Inspection {
         })
     }
 
-    /// Reads the first kept copy in place of the journal, if the directory has one.
-    ///
-    /// # Errors
-    /// Fails if the copy cannot be read.
-    #[deprecated(note = "use `kept_copies` and `read_kept_copy`")]
-    pub fn before_repair(&self) -> io::Result<Option<Self>> {
-        Self::kept_copies(&self.directory)?.first().map(|name| self.read_kept_copy(name)).transpose()
-    }
-
     /// Returns the program that wrote the directory, if that is recorded.
     pub fn program(&self) -> Option<&str> {
         match &self.record {

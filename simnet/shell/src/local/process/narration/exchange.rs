@@ -67,6 +67,7 @@ impl Exchange {
                 body: self.body.clone(),
                 why: None,
                 clock: None,
+                label: None,
             });
         };
         for (id, &peer) in (0..).zip(&self.peers) {

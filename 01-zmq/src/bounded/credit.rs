@@ -36,8 +36,8 @@ impl Credit {
 
     /// Returns the number of messages in flight: sent, but not yet consumed by the receiving application.
     ///
-    /// The receiver returns one credit per consumed message, so this is the part of the window that is not
-    /// available as credit. It is 0 before the first grant, and never negative.
+    /// After the grant that sets the window, each credit stands for one consumed message. The result is 0 if a
+    /// faulty receiver has returned credit for more messages than were sent.
     pub fn on_the_way(&self) -> u64 {
         // solution: begin — Part E: count the messages in flight
         self.window.saturating_sub(self.left())

@@ -1,4 +1,23 @@
 //! The receiving side of credit-based flow control: a ROUTER that grants credit.
+//!
+//! A message is **consumed** when the application, which got it from `recv`, calls `recv` again.
+//!
+//! # Properties for Part E
+//!
+//! 1. **The window is never exceeded**, because it bounds the memory of all queues. For each sender, its unspent
+//!    credit and its messages that are not yet consumed add up to at most `window`.
+//! 2. **No credit is held back.** A sender gets credit as soon as property 1 allows that, because a sender without
+//!    credit sends nothing that could wake the receiver.
+//! 3. **The application gets every message once, and nothing else.** It knows nothing about credit, and a faulty peer
+//!    must not make it fail.
+//! 4. **A call may be dropped while it waits for a message**, because callers use it in `select!`. The other
+//!    properties still hold then.
+//!
+//! # Format
+//!
+//! - A sender sends only [`Envelope`]s. Its first has a body without frames, and requests credit. Every other body is
+//!   a message, even if it is one empty frame.
+//! - Credit that is due to a sender at one moment goes into a single grant.
 
 use crate::attach;
 use crate::endpoint::EndpointError;
@@ -14,8 +33,7 @@ pub struct Receiver {
     /// The endpoint that the receiver listens on.
     pub endpoint: String,
     window: u64,
-    /// The return path of the message that the application is processing. The message counts as consumed at
-    /// the next call of `recv`.
+    /// The return path of the message that the application is processing, if any.
     taken_from: Option<Frames>,
 }
 
@@ -37,15 +55,7 @@ impl Receiver {
         })
     }
 
-    /// Returns the body of the next message from any sender, and grants credit.
-    ///
-    /// - Calling `recv` marks the previously returned message as consumed. Its sender must get 1 credit
-    ///   before this call waits for the next message. It gets that credit once, even if the call is dropped
-    ///   while it waits.
-    /// - An [`Envelope`] with an empty body is a new sender's request for credit. It is answered with the
-    ///   whole window, and is not returned. An empty body has no frames, so a body of one empty frame is a
-    ///   message.
-    /// - A message that is not a valid envelope is ignored.
+    /// Returns the body of the next message from any sender, with properties 1 to 4. It may use `grant`.
     ///
     /// # Errors
     /// Fails if the socket fails.

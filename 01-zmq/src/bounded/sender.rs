@@ -1,4 +1,13 @@
 //! The sending side of credit-based flow control: a DEALER that spends credit.
+//!
+//! # Properties for Part E
+//!
+//! 1. **The receiver sets the pace.** `send` sends its message once, as soon as there is credit for it, and never
+//!    without. A slow receiver therefore slows the caller down, instead of making it fail.
+//! 2. **The wait is bounded**, because a receiver may hang. A call that gets no credit fails `patience` after it
+//!    began, neither sooner nor later, whatever else the receiver sends.
+//! 3. **A disconnected receiver is not mistaken for a slow one**, because waiting helps only with a slow one. No call
+//!    keeps waiting after a disconnection, or reports it as a lack of credit.
 
 use super::credit::Credit;
 use crate::endpoint::EndpointError;
@@ -67,14 +76,10 @@ impl Sender {
         self.spend_and_send(body).await
     }
 
-    /// Sends `body`, waiting for credit if there is none.
-    ///
-    /// The whole call has one deadline, `self.patience` from now. Messages from the receiver that grant
-    /// nothing neither end the wait nor extend it.
+    /// Sends `body`, with properties 1 to 3. It may use [`Sender::try_send`] and `handle_arrival`.
     ///
     /// # Errors
-    /// Returns [`NotSent::NoCredit`] if no credit arrives before the deadline, and [`NotSent::Gone`] if the
-    /// receiver has disconnected.
+    /// Returns the reason why the message was not sent.
     pub async fn send(&mut self, body: &Frames) -> Result<(), NotSent> {
         // solution: begin — Part E: wait for credit
         let deadline = Instant::now() + self.patience;

@@ -1,4 +1,16 @@
 //! An asynchronous client, which keeps many requests in flight.
+//!
+//! # Properties for Part D
+//!
+//! 1. **A reply completes its own request, and no other.** Servers work at different speeds, so replies arrive in
+//!    any order.
+//! 2. **A request is completed at most once**, although a resent request may get several replies.
+//! 3. **Any other message has no effect**, because a faulty server must not make the client forget a request.
+//!
+//! # Format
+//!
+//! A reply is an [`Envelope`] whose path is exactly one frame: the request number in decimal. Its body may be any
+//! frames, or none. The texts of a [`Reply`] are the concatenated body frames of the request and of the reply.
 
 use crate::endpoint::EndpointError;
 use crate::envelope::{Envelope, Frames};
@@ -147,13 +159,8 @@ impl Client {
         }
     }
 
-    /// Matches a reply with its request, and removes that request from `unanswered`.
-    ///
-    /// A reply is an [`Envelope`] whose path is exactly one frame: the request number in decimal. The texts
-    /// of the [`Reply`] are the concatenated body frames of the request and of the reply.
-    ///
-    /// Returns `None`, and changes nothing, if the message has any other form, or if no unanswered request
-    /// has that number (for example, because the reply is a duplicate).
+    /// Handles a message from the broker, with properties 1 to 3. Returns a [`Reply`] if the message completes a
+    /// request, which is then no longer in `unanswered`.
     pub fn take(unanswered: &mut Unanswered, frames: Frames) -> Option<Reply> {
         // solution: begin — Part D: match a reply with its request
         let envelope = Envelope::open(frames).ok()?;

@@ -1,4 +1,13 @@
 //! The broker's request queue. No I/O.
+//!
+//! # Properties for Part D
+//!
+//! 1. **An accepted request is not lost**, although a DEALER cannot send while it has no peer. Each one is handed
+//!    out for sending once, with its frames unchanged, and in the order of arrival.
+//! 2. **Overload is visible.** The broker accepts no request beyond its limit, and the caller learns of each one that
+//!    it does not accept. Otherwise a client would wait for a request that no longer exists.
+//! 3. **No server works in vain.** The broker accepts every request that it has room for, unless no reply could be
+//!    routed back to its client.
 
 use crate::bounded::queue::{Full, Queue};
 use crate::envelope::{Envelope, Frames, NoEnvelope};
@@ -47,11 +56,10 @@ impl Flow {
         self.servers
     }
 
-    /// Queues a request with its frames unchanged, as the ROUTER received them.
+    /// Handles a request, given as the ROUTER received it, with properties 1 to 3. It may use [`Envelope`].
     ///
     /// # Errors
-    /// Returns [`Refused::NoEnvelope`] if the request is not a valid [`Envelope`], and [`Refused::Full`] if
-    /// the queue is full.
+    /// Returns the reason why the request was not accepted.
     pub fn request(&mut self, frames: Frames) -> Result<(), Refused> {
         // solution: begin — Part D: queue a request in the broker
         let request = Envelope::open(frames)?.seal();
@@ -59,8 +67,7 @@ impl Flow {
         // solution: end
     }
 
-    /// Removes and returns the oldest queued request. While no server is connected, returns `None` and leaves
-    /// the queue unchanged.
+    /// Hands out the request that the broker's DEALER should send now, if any, with property 1.
     pub fn to_send(&mut self) -> Option<Frames> {
         // solution: begin — Part D: dequeue a request if a server is connected
         if self.servers == 0 { None } else { self.waiting.pop() }

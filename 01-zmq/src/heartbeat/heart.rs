@@ -1,4 +1,21 @@
 //! A heartbeat failure detector. It does no I/O: the caller passes `now`, the time since any fixed instant.
+//!
+//! # Properties for Part D
+//!
+//! 1. **Silence is detected.** If `wake` is called on time, the peer is presumed dead exactly `liveness` intervals
+//!    after its latest message, whatever this side has sent. The caller is notified once per silence, because it
+//!    may start a failover each time.
+//! 2. **A suspicion can be revoked**, because a slow peer looks like a dead one. A peer that sends again is treated
+//!    like one that was never suspected.
+//! 3. **This side is never silent** for more than an interval. Otherwise two sides that suspect each other would
+//!    never recover. It sends no heartbeat sooner than that requires.
+//! 4. **A pause of this process is not the peer's fault**, because the peer's messages may be waiting unread.
+//!    However long the pause is, it costs the peer at most one of its intervals.
+//!
+//! # Choices that the tests fix
+//!
+//! - An interval is over once `now` has reached its end. If `wake` notices that late, the interval still counts, and
+//!   the next one starts at that call. This applies to the peer's silence and to this side's.
 
 use std::time::Duration;
 
@@ -15,9 +32,9 @@ pub struct Pace {
 /// An action that [`Heart::wake`] asks its caller to take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Act {
-    /// Send a heartbeat, because nothing has been sent for an interval.
+    /// Send a heartbeat. The caller does not report it with [`Heart::sent`].
     Beat,
-    /// Report that the peer is presumed dead. It stays so until a message arrives.
+    /// Report that the peer is presumed dead.
     Lost,
 }
 
@@ -27,7 +44,7 @@ pub struct Heart {
     pace: Pace,
     /// When the next heartbeat is due.
     beat_at: Duration,
-    /// When the current interval ends. If no message has arrived by then, it counts as a silent interval.
+    /// When the current interval of the peer's silence ends.
     count_at: Duration,
     /// The number of silent intervals left until the peer is presumed dead.
     left: u32,
@@ -44,10 +61,8 @@ impl Heart {
         self.left > 0
     }
 
-    /// Records that a message of any kind arrived at `now`. Returns `true` if the peer had been presumed
-    /// dead.
-    ///
-    /// The peer is presumed alive again, for a full `liveness` intervals counted from `now`.
+    /// Handles a message of any kind that arrived at `now`, with properties 1 to 3. Returns `true` if the peer had
+    /// been presumed dead.
     pub fn heard(&mut self, now: Duration) -> bool {
         // solution: begin — Part D: record that the peer is alive
         let was_dead = !self.is_there();
@@ -68,15 +83,9 @@ impl Heart {
         if self.is_there() { self.beat_at.min(self.count_at) } else { self.beat_at }
     }
 
-    /// Returns the actions that are due at `now`. A deadline is due once `now` has reached it.
+    /// Returns the actions that are due at `now`, in any order, with properties 1, 3 and 4.
     ///
-    /// - [`Act::Lost`] is returned once, when the last of `liveness` silent intervals ends. Sending a
-    ///   heartbeat does not reset this count.
-    /// - [`Act::Beat`] is returned whenever a heartbeat is due, even if the peer is presumed dead.
-    ///
-    /// A deadline that was due moves to one interval after `now`. A call therefore counts at most one silent
-    /// interval, however late it is, so that a suspended process can read its waiting messages before it
-    /// suspects the peer.
+    /// The caller calls this at [`Heart::next_wake`], but may also call it earlier or later.
     pub fn wake(&mut self, now: Duration) -> Vec<Act> {
         // solution: begin — Part D: send heartbeats and detect a dead peer
         let mut acts = Vec::new();

@@ -1,4 +1,17 @@
 //! The publisher's side of the join handshake. No I/O.
+//!
+//! # Properties for Part E
+//!
+//! 1. **A welcome is a proof**, because a subscriber relies on it. The publisher sends one only on a join topic to
+//!    which it has received a subscription, and only in response to that subscription.
+//! 2. **No subscriber waits in vain**, not even one that repeats its subscription because it has missed the welcome.
+//! 3. **The count is exact.** [`Gate::joined`] is the number of different subscribers that have ever been welcomed,
+//!    because the publisher starts when that number is high enough.
+//!
+//! # Format
+//!
+//! A subscription is the byte 1 followed by a topic, which may be any bytes. An unsubscription starts with the
+//! byte 0. A subscriber can also send any other frame, even an empty one.
 
 use std::collections::BTreeSet;
 
@@ -20,11 +33,10 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// Handles a frame from a subscriber. Returns the topic on which to publish a welcome, if any.
+    /// Handles a frame from a subscriber, with properties 1 to 3. Returns the topic on which to publish a welcome,
+    /// if any.
     ///
-    /// A subscription is the byte 1 followed by a topic, and an unsubscription starts with the byte 0. A
-    /// subscription to a join topic (see [`is_welcome`]) means that a subscriber has joined. A repeated one
-    /// is welcomed again, but counted once. Any other frame, even an empty one, changes nothing.
+    /// It may use [`is_welcome`].
     pub fn hear(&mut self, frame: &[u8]) -> Option<Vec<u8>> {
         // solution: begin — Part E: track the subscribers that have joined
         let [1, topic @ ..] = frame else { return None };

@@ -1,4 +1,20 @@
 //! The subscriber's side of the join handshake.
+//!
+//! The publisher may already be running, and other subscribers may be joining at the same time.
+//!
+//! # Properties for Part E
+//!
+//! 1. **Joined means subscribed.** When joining succeeds, the publisher has all of this subscriber's subscriptions,
+//!    so that nothing that it publishes afterward is missed.
+//! 2. **The handshake is invisible to the application**, which could not detect a gap. [`Subscriber::recv`] returns
+//!    every application message that the socket has received, whole and in order, and nothing else.
+//! 3. **The wait is bounded**, because a plain PUB never sends a welcome. Joining fails if it has not succeeded
+//!    within `timeout` of the call, whatever arrives meanwhile.
+//!
+//! # Choices that the tests fix
+//!
+//! - A welcome is a message whose first frame equals the join topic that it confirms.
+//! - A subscriber that has joined is no longer subscribed to its join topic.
 
 use super::gate::{JOIN, is_welcome};
 use crate::attach;
@@ -40,7 +56,7 @@ pub enum SubscribeError {
 /// A subscriber whose subscriptions the publisher has confirmed. Dropping it closes its connection.
 pub struct Subscriber {
     socket: SubSocket,
-    /// The application messages that arrived before the publisher confirmed the subscriptions, oldest first.
+    /// The messages that `recv` returns before it reads from the socket, oldest first.
     early: VecDeque<Frames>,
     timeout: Duration,
 }
@@ -56,17 +72,12 @@ impl Subscriber {
         Self::join_on(socket, endpoint, topics, timeout).await
     }
 
-    /// Performs the join handshake on a socket that is already connected to `endpoint`.
+    /// Performs the join handshake on a socket that is already connected to `endpoint`, with properties 1 to 3.
     ///
-    /// Subscribes to each of `topics` (prefixes; the empty one matches everything) and **last** to a unique
-    /// join topic. Returns when the welcome arrives: a message whose first frame equals that join topic. The
-    /// join topic is then unsubscribed.
-    ///
-    /// Application messages that arrive before the welcome are buffered in order for [`Subscriber::recv`].
-    /// The welcomes of other subscribers are discarded.
+    /// `topics` are the application's prefixes, and the empty one matches everything. It may use [`is_welcome`].
     ///
     /// # Errors
-    /// Returns [`SubscribeError::NoWelcome`] if the welcome does not arrive within `timeout` of the call.
+    /// Returns [`SubscribeError::NoWelcome`] if joining times out.
     pub async fn join_on(
         mut socket: SubSocket,
         endpoint: &str,

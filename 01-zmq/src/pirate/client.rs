@@ -1,4 +1,23 @@
-//! The Lazy Pirate client, which retries a request on a new socket after each timeout.
+//! The Lazy Pirate client: request-reply over REQ sockets, with a server that may be slow, crash and restart.
+//!
+//! A **try** is one attempt to reach the server, send it the request and get a reply.
+//!
+//! # Properties for Part D
+//!
+//! 1. **The answer is the right one.** `ask` returns only the answer to its own request, because a server may
+//!    still be replying to earlier ones.
+//! 2. **The wait is bounded**, so that the caller can turn elsewhere. A request gets `tries` tries, and none of them
+//!    takes longer than `timeout`, wherever it gets stuck.
+//! 3. **The server has time to recover.** A server that is restarting fails connections at once. That must not make
+//!    the client use up its tries any faster than a silent server would.
+//! 4. **A failed try cannot affect a later one**, of the same or of another request. The connection of a try that
+//!    was not answered may be dead without any sign, or may still deliver a reply.
+//!
+//! # Choices that the tests fix
+//!
+//! - A try ends at its first reply, even if that is not the answer.
+//! - A try reports [`Event::Asked`] once it has been sent, if it gets that far. A try that is not answered also
+//!   reports exactly one of the other two events.
 
 use super::attempts::{Attempts, Verdict};
 use crate::attach;
@@ -49,7 +68,7 @@ pub struct Client {
     tries: u32,
     /// The number of the latest request.
     last: u64,
-    /// The socket on which the last request was answered, which can be reused for the next one.
+    /// A socket that a later try may use. Keeping one is optional, and saves the time to connect.
     socket: Option<ReqSocket>,
 }
 
@@ -66,19 +85,12 @@ impl Client {
         Ok(Client { endpoint: named, timeout, tries, last: 0, socket: None })
     }
 
-    /// Sends a request, retries it until it is answered, and returns the reply's text.
+    /// Makes a request and returns the text of its answer, with properties 1 to 4. Passes each event to `observe`.
     ///
-    /// - One timeout covers a whole try: connecting, sending and receiving.
-    /// - A socket may be reused only after its request was answered. Each retry uses a new one.
-    /// - A try whose connection fails still waits out its timeout, so that a restarting server has time to come
-    ///   back.
-    /// - `observe` gets [`Event::Asked`] after a try is sent, and [`Event::Silent`] if a try gets no reply. A
-    ///   try that cannot connect is therefore `Silent` without being `Asked`.
-    /// - A stale or malformed reply ends the try with [`Event::Ignored`] instead of `Silent`. The next try may
-    ///   then start at once.
+    /// It may use `connect`, and [`Attempts`] has the format of requests and replies.
     ///
     /// # Errors
-    /// Returns [`GaveUp::Tries`] after the last try has failed.
+    /// Returns [`GaveUp::Tries`] after the last try has failed. Its number of tries is the variable `tried`.
     pub async fn ask(&mut self, text: &str, mut observe: impl FnMut(Event)) -> Result<String, GaveUp> {
         self.last += 1;
         let number = self.last;

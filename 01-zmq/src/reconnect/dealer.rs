@@ -1,4 +1,21 @@
 //! A DEALER socket that reconnects to its server.
+//!
+//! # Properties for Part D
+//!
+//! 1. **`send` drops nothing.** A message that the socket has not accepted goes back to the caller unchanged, so
+//!    that the caller can send it elsewhere.
+//! 2. **`send` does not wait for an absent server**, because the caller may have other servers to use meanwhile.
+//! 3. **`recv` reports the whole history, in order.** Each connection's messages precede its one [`Arrival::Lost`],
+//!    and each new connection begins with one [`Arrival::Back`]. The caller decides from these what to resend, so
+//!    none may be missing, even if a failed `send` was the first sign of the disconnection.
+//! 4. **The dealer never gives up** on its server, because an outage can have any length.
+//! 5. **`recv` is cancel safe**, because callers use it in `select!`. Properties 3 and 4 hold even if a call is
+//!    dropped at any `.await`.
+//!
+//! # What the socket does
+//!
+//! - It reports a disconnection only as [`SocketEvent::Disconnected`], and does not reconnect by itself.
+//! - An error of its `recv` says nothing about the connection.
 
 use crate::attach::{self, Events};
 use crate::endpoint::{self, EndpointError};
@@ -50,10 +67,10 @@ impl Dealer {
         &self.endpoint
     }
 
-    /// Passes a message to the socket. Never waits for a reconnect.
+    /// Passes a message to the socket, with properties 1 to 3 at the top of this file.
     ///
     /// # Errors
-    /// Returns the unchanged message in [`Away`] if the dealer is disconnected, or if the socket rejects it.
+    /// Returns the message in [`Away`] if it was not sent.
     pub async fn send(&mut self, frames: Frames) -> Result<(), Away> {
         // solution: begin — Part D: send a message, or return it if disconnected
         if !self.connected {
@@ -67,12 +84,10 @@ impl Dealer {
         // solution: end
     }
 
-    /// Returns the next message or connection event. Must be cancel safe: dropping the future loses nothing.
+    /// Waits for the next message or connection event, with properties 3 to 5 at the top of this file. It is cancel
+    /// safe.
     ///
-    /// After a disconnection, returns the messages that had already arrived, and then [`Arrival::Lost`] once.
-    /// The next call waits without a timeout until it has reconnected, and returns [`Arrival::Back`]. A
-    /// disconnection shows up only as [`SocketEvent::Disconnected`]; receive errors are ignored. Every
-    /// disconnection is reported, even one that has already made [`Dealer::send`] fail.
+    /// It may use [`attach::connect_again`].
     pub async fn recv(&mut self) -> Arrival {
         // solution: begin — Part D: detect a disconnection and reconnect
         loop {

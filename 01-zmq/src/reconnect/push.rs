@@ -1,4 +1,18 @@
 //! A PUSH socket that reconnects to its receiver.
+//!
+//! # Properties for Part E
+//!
+//! 1. **No message is lost knowingly.** `send` succeeds only if the socket has accepted the message, once, on a
+//!    connection that was not known to be broken. The caller does not send that message again.
+//! 2. **A working connection is kept**, because messages on different connections can overtake each other.
+//! 3. **The wait is bounded.** A call waits `patience` for an absent receiver, and no longer. A later call does so
+//!    again, because the receiver may still return.
+//! 4. **Reconnects are visible.** Messages may have been lost before each one, so [`Push::returns`] is exactly the
+//!    number of connections that were established after the first.
+//!
+//! # What the socket does
+//!
+//! It shows a broken connection by a [`SocketEvent::Disconnected`] or by a failed send, and does not reconnect by itself.
 
 use crate::attach::{self, Events};
 use crate::endpoint::{self, EndpointError};
@@ -38,15 +52,12 @@ impl Push {
         self.returns
     }
 
-    /// Passes a message to the socket, reconnecting first if the receiver is known to have disconnected.
+    /// Passes a message to the socket, with properties 1 to 4 at the top of this file.
     ///
-    /// A disconnection is known from a pending [`SocketEvent::Disconnected`], or from a failed send, in which
-    /// case the message is sent again on the new connection. Each reconnect increments [`Push::returns`], and
-    /// later messages reuse that connection.
+    /// It may use [`attach::connect_again`].
     ///
     /// # Errors
-    /// Returns [`EndpointError::Unreachable`] if reconnecting takes longer than `self.patience`. The message
-    /// was then not sent, and the attempt does not count as a reconnect.
+    /// Returns [`EndpointError::Unreachable`] if the receiver stays absent. The message was then not sent.
     pub async fn send(&mut self, frames: &Frames) -> Result<(), EndpointError> {
         // solution: begin — Part E: reconnect before sending
         loop {

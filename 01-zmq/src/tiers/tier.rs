@@ -1,4 +1,19 @@
 //! Decides what a tier does with each request. No I/O.
+//!
+//! # Properties for Part D
+//!
+//! 1. **No client waits in vain**, because a REQ cannot send again until it has a reply. Every request with an
+//!    envelope leads to a [`Step`], whose frames can still find their way back to the client.
+//! 2. **Success is never faked.** A client gets a reply other than an error only if its request was well-formed and
+//!    has passed through every tier, including the last.
+//! 3. **The load is even.** The available servers of the next tier get the forwarded requests in round-robin order,
+//!    whatever other requests arrive between them.
+//!
+//! # Format
+//!
+//! - The body of a well-formed request is exactly one frame, `TEXT`, which may be any bytes, or empty. Each tier
+//!   changes it to `NAME->TEXT`.
+//! - An error reply has the frames that [`refusal`] builds.
 
 use super::round::RoundRobin;
 use crate::envelope::{Envelope, Frames, NoEnvelope};
@@ -63,14 +78,7 @@ impl Tier {
         Tier { name: name.to_string(), next: RoundRobin::new(count) }
     }
 
-    /// Decides what to do with a request, given as the ROUTER received it.
-    ///
-    /// The body must be exactly one frame, `TEXT`, which becomes `NAME->TEXT`. The return addresses stay
-    /// unchanged. The last tier returns [`Step::Reply`], and any other returns [`Step::Forward`] to the next
-    /// server in round-robin order. `TEXT` may be any bytes, or empty.
-    ///
-    /// Returns [`Step::Refuse`], with the frames from [`refusal`], if the body is malformed or no server is
-    /// available. A malformed request must not advance the round-robin order.
+    /// Decides what to do with a request, given as the ROUTER received it, with properties 1 to 3.
     ///
     /// # Errors
     /// Fails if the request has no envelope, since no reply could reach the client.

@@ -48,16 +48,16 @@ impl Config {
     /// Parses the text of a `config.ini`, in the format that the module documentation describes.
     ///
     /// # Errors
-    /// Returns one line of text for the first invalid line. It has the line number, the offending text, and
-    /// what was expected:
+    /// Returns one line of text for the first invalid line, which the closure `wrong` can build. It starts with
+    /// `line N`, where the first line is 1, and contains the following:
     ///
     /// | mistake | the message must contain |
     /// |---|---|
     /// | an unknown section, or a key before the first section | `[Discovery] or [Dissemination]` |
     /// | a repeated section or key | `once` |
     /// | a line in a section without `=` or `:` | `=` |
-    /// | a key other than `Strategy` | the key |
-    /// | a discovery strategy other than `Centralized` | the value |
+    /// | a key other than `Strategy` | the key, as it is written |
+    /// | a discovery strategy other than `Centralized` | the value, as it is written |
     /// | an unknown dissemination strategy | `Direct or Broker` |
     pub fn read(text: &str) -> Result<Self, String> {
         let mut section: Option<&str> = None;

@@ -140,7 +140,8 @@ impl Discovery {
     /// text. If the name conflicts with one participant and the endpoint with another, either reason will do.
     ///
     /// 1. A participant of any role has the same name: "NAME is taken", and the flag `-n`.
-    /// 2. A participant has the same endpoint: the endpoint. Subscribers have none, so they never conflict.
+    /// 2. A participant has the same endpoint: the endpoint, as `HOST:PORT`. Subscribers have none, so they
+    ///    never conflict.
     /// 3. The client has already registered with different data.
     /// 4. All slots for the role are filled: "REGISTERED of EXPECTED ROLEs", such as "0 of 0 brokers".
     fn may_register(&self, client: Client, new: &Registrant) -> Result<(), String> {

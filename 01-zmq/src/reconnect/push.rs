@@ -12,7 +12,8 @@
 //!
 //! # What the socket does
 //!
-//! It shows a broken connection by a [`SocketEvent::Disconnected`] or by a failed send, and does not reconnect by itself.
+//! It shows a broken connection by a [`SocketEvent::Disconnected`] or by a failed send, and does not
+//! reconnect by itself.
 
 use crate::attach::{self, Events};
 use crate::endpoint::{self, EndpointError};

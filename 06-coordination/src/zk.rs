@@ -154,6 +154,9 @@ impl dyn Zk + '_ {
 
     /// Like `exists`, but also sets a data watch in the same request, even if the znode does not exist.
     ///
+    /// If that znode is never created, the watch stays until the session ends. To wait for a deletion, prefer
+    /// `get_and_watch`.
+    ///
     /// # Errors
     /// Any error from the server except `NoNode`, as for `exists`.
     pub fn exists_and_watch(&mut self, path: &str) -> Step<Option<Stat>> {

@@ -69,10 +69,11 @@ impl ElectionClient {
     }
 
     fn await_change(&mut self, path: &str) -> Step<()> {
-        if <dyn Zk>::exists_and_watch(self, path)?.is_some() {
-            self.wait_for(path)?;
+        match <dyn Zk>::get_and_watch(self, path) {
+            Ok(_) => self.wait_for(path).map(drop),
+            Err(Stop::Error(Error::NoNode)) => Ok(()),
+            Err(stop) => Err(stop),
         }
-        Ok(())
     }
 
     fn ask_server(&mut self, request: &Request) -> Step<Response> {

@@ -61,8 +61,13 @@ pub fn leave(zk: &mut dyn Zk, root: &str, name: &str) -> Step<()> {
             return zk.delete(&mine);
         };
         let watched = path::join(root, watched);
-        if zk.exists_and_watch(&watched)?.is_some() {
-            zk.wait_for(&watched)?;
+        // `exists` would also watch a member that has left. It does not return, so that watch would stay.
+        match zk.get_and_watch(&watched) {
+            Ok(_) => {
+                zk.wait_for(&watched)?;
+            }
+            Err(crate::zk::Stop::Error(crate::error::Error::NoNode)) => {}
+            Err(stop) => return Err(stop),
         }
     }
     // solution: end

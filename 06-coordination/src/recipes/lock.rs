@@ -53,8 +53,13 @@ pub fn lock(zk: &mut dyn Zk, root: &str, access: Access) -> Step<Lock> {
         let Some(blocker) = blocker else { break };
         // Watching the whole queue would wake every waiter on each release (the herd effect).
         let blocker = path::join(root, blocker);
-        if zk.exists_and_watch(&blocker)?.is_some() {
-            zk.wait_for(&blocker)?;
+        // `exists` would also watch a blocker that is gone. Its name never returns, so that watch would stay.
+        match zk.get_and_watch(&blocker) {
+            Ok(_) => {
+                zk.wait_for(&blocker)?;
+            }
+            Err(Stop::Error(Error::NoNode)) => {}
+            Err(stop) => return Err(stop),
         }
         // The deleted znode may have belonged to a waiter whose session expired, rather than to the lock's
         // holder, so check the queue again.

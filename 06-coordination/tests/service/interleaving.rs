@@ -116,7 +116,12 @@ impl Interleaving {
     pub fn watched(&self, root: &str) -> Vec<String> {
         let children = self.children(root).into_iter().map(|name| format!("{root}/{name}"));
         let paths = children.chain([root.to_string()]);
-        paths.filter(|path| self.service.server().watchers(path) > 0).collect()
+        paths.filter(|path| self.is_watched(path)).collect()
+    }
+
+    /// Returns whether the recipe watches `path`, at which no znode need exist.
+    pub fn is_watched(&self, path: &str) -> bool {
+        self.service.server().watchers(path) > 0
     }
 
     /// Fails unless `holds`, and then lists the steps of this run.

@@ -16,3 +16,4 @@ mod program;
 mod restarts;
 mod script;
 mod storms;
+mod watch_leaks;

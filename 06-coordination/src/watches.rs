@@ -1,7 +1,36 @@
 //! Watches, which notify clients of changes so that they need not poll (ZooKeeper paper, §2.1).
 //!
-//! A watch belongs to a connection, not to a session. A client that reconnects registers its watches again,
-//! and immediately receives events for the changes that it missed ([`Watches::take_up`]).
+//! Each kind of watch **covers** a part of the tree:
+//!
+//! - A data watch covers whether its znode exists, and that znode's data.
+//! - A child watch covers its znode's list of children, which ends when that znode is deleted.
+//! - A persistent watch covers what those two cover together.
+//! - A recursive watch covers what data watches on its znode and on all possible descendants would cover.
+//!
+//! The first two kinds are one-shot watches. A watch belongs to a connection, not to a session, so a client
+//! that reconnects registers its watches again.
+//!
+//! # Properties for Part C
+//!
+//! 1. **No change is missed.** A connection gets an event for each change that one of its watches covers,
+//!    because its client does not poll, and would otherwise wait forever.
+//! 2. **Nothing else is reported**, because each event makes a client read again.
+//! 3. **A one-shot watch fires once, and the other kinds never end.** A slow client then cannot be flooded
+//!    unless it has asked for that. A watch that has not fired remains, because its client still relies on it.
+//! 4. **No event is repeated.** One change never sends a connection the same event twice, because the client
+//!    would take them for two changes.
+//! 5. **A disconnection hides no change.** Properties 1 to 3 also hold for one-shot watches across a
+//!    reconnection, as far as the tree still shows what has happened. A missed event is reported at once,
+//!    because the next change may never come.
+//!
+//! # Choices that the tests fix
+//!
+//! - A connection gets the event for a znode before the one for a list of children that contains it.
+//! - A child watch does not report the creation of its own znode, and reports its deletion as `Deleted`.
+//! - The lists in [`SavedWatches`] say whether a znode existed when it was watched, whatever its zxids are.
+//! - If a znode was deleted and created again during a disconnection, its data and its list of children count
+//!   as changed. It is not reported as deleted or created.
+//! - Missed events may be in any order, and may repeat.
 
 use crate::path;
 use crate::request::{Event, EventType, SavedWatches, WatchKind, WatchMode};
@@ -52,13 +81,12 @@ impl<C> Default for Watches<C> {
 }
 
 impl<C: Copy + Ord> Watches<C> {
-    /// Sets a one-shot watch that fires when the znode is created, deleted or modified.
+    /// Sets a data watch.
     pub fn watch_data(&mut self, connection: C, path: &str) {
         self.change(connection, path, |interest| interest.data = true);
     }
 
-    /// Sets a one-shot watch that fires when a child is created or deleted, or when the znode itself is
-    /// deleted.
+    /// Sets a child watch.
     pub fn watch_children(&mut self, connection: C, path: &str) {
         self.change(connection, path, |interest| interest.children = true);
     }
@@ -71,16 +99,10 @@ impl<C: Copy + Ord> Watches<C> {
         });
     }
 
-    /// Restores the watches of a client that has reconnected, and returns the events that it missed, in any
-    /// order.
+    /// Restores the watches of a client that has reconnected, and returns the events that it missed, with
+    /// property 5. `nodes` is the tree as it is now.
     ///
-    /// Each one-shot watch in `saved` either produces an event or is set again on `connection`, but not both:
-    ///
-    /// | list | znode is absent | znode exists |
-    /// |---|---|---|
-    /// | `data` | `Deleted` | `DataChanged` if `mzxid > saved.seen`, else set again |
-    /// | `missing` | set again as a data watch | `Created` |
-    /// | `children` | `Deleted` | `ChildrenChanged` if `pzxid > saved.seen`, else set again |
+    /// Your part is the one-shot watches in `saved`. It may use `watch_data` and `watch_children`.
     pub fn take_up(&mut self, connection: C, saved: SavedWatches, nodes: &Nodes) -> Vec<Event> {
         let mut missed = Vec::new();
         // solution: begin — Part C: restore watches after a reconnect
@@ -118,20 +140,10 @@ impl<C: Copy + Ord> Watches<C> {
         missed
     }
 
-    /// Triggers the watches that match a `Created`, `Deleted` or `DataChanged` event, and returns the
-    /// notifications to send.
+    /// Handles one change of the tree, with properties 1 to 4, and returns the notifications to send.
     ///
-    /// First, `event` itself goes to each connection that has any of these watches:
-    ///
-    /// - a data, persistent or recursive watch on the znode;
-    /// - a child watch on the znode, if the event is `Deleted`;
-    /// - a recursive watch on any ancestor, including the root.
-    ///
-    /// Then, unless the event is `DataChanged`, a `ChildrenChanged` event for the parent goes to each
-    /// connection with a child watch or a (non-recursive) persistent watch on the parent.
-    ///
-    /// A connection gets each of the two events at most once, however many of its watches match. One-shot
-    /// watches that fire are removed, and all other watches remain.
+    /// `event` is `Created`, `Deleted` or `DataChanged`. The tree emits no `ChildrenChanged` events, although
+    /// clients must get them. It may use `trigger` and `path::parent`.
     pub fn fire(&mut self, event: &Event) -> Vec<(C, Event)> {
         let mut notifications = Vec::new();
         if self.by_path.is_empty() {
@@ -175,8 +187,7 @@ impl<C: Copy + Ord> Watches<C> {
     }
 
     /// Calls `fires` for each connection's watches on `path`, and returns the connections for which it
-    /// returned true. `fires` should clear the one-shot watches that it consumes; entries that become empty
-    /// are removed.
+    /// returned true. `fires` may change the watches, and entries that become empty are removed.
     fn trigger(&mut self, path: &str, fires: impl Fn(&mut Interest) -> bool) -> BTreeSet<C> {
         let mut recipients = BTreeSet::new();
         let Some(watchers) = self.by_path.get_mut(path) else { return recipients };

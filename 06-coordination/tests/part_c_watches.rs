@@ -123,7 +123,7 @@ fn part_c_event_comes_before_the_answer() {
 
 type Watch = (WatchKind, &'static str);
 
-/// Returns the event that one watch produces for a change to `changed`. This is the table of the handout.
+/// Returns the event that one watch produces for a change to `changed`. It has none unless it covers the change.
 fn table((kind, watched): Watch, became: EventType, changed: &str) -> Option<Event> {
     let is_on_znode = watched == changed;
     let is_on_parent = !is_on_znode && watched == path::parent(changed);
@@ -139,7 +139,7 @@ fn table((kind, watched): Watch, became: EventType, changed: &str) -> Option<Eve
 }
 
 /// Changes the znode `changed` while connection i has the watches `connections[i]`, and compares the events and the
-/// remaining watches with the table.
+/// remaining watches with `table`.
 fn expect_table(connections: &[&[Watch]], became: EventType, changed: &str) {
     let mut watches = Watches::default();
     for (connection, own) in connections.iter().enumerate() {
@@ -161,7 +161,7 @@ fn expect_table(connections: &[&[Watch]], became: EventType, changed: &str) {
         expected.dedup();
         let got = fired.iter().filter(|(to, _)| *to == connection).map(|(_, event)| event.clone());
         let rule = format!(
-            "after {became:?} of {changed}, a connection with the watches {own:?} gets the events of the table"
+            "after {became:?} of {changed}, a connection with the watches {own:?} gets each event that they cover, once"
         );
         expect(rule, expected, got.collect());
         for &(kind, path) in *own {
@@ -368,7 +368,7 @@ fn check_table_of_missed_events() {
     }
 }
 
-/// Returns the events for `path` and the watches that are set on it, according to the table of `take_up`.
+/// Returns the events for `path` and the watches that are set on it, according to property 5.
 fn restored(
     saved: &SavedWatches,
     path: &str,

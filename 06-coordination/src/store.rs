@@ -1,5 +1,17 @@
 //! A storage service that is protected by a lock. It cannot ask the server who holds the lock, so it relies
-//! on fencing tokens.
+//! on fencing tokens. Each holder of the lock has a higher token than all holders before it, and may write any
+//! number of times. Writes can be delayed, so they arrive in any order.
+//!
+//! # Properties for Part D
+//!
+//! 1. **Holders never interleave.** No accepted write follows one of a later holder, because it would overwrite
+//!    that holder's work.
+//! 2. **Nothing else is rejected**, because the write may come from the client that holds the lock now.
+//!
+//! # Choice that the tests fix
+//!
+//! - Each write produces one output with its token: [`Output::Stored`] if it is accepted, and
+//!   [`Output::Refused`] if it is rejected.
 
 use crate::node::{Ctx, Output};
 use crate::request::Zxid;
@@ -12,11 +24,7 @@ pub struct Store {
 }
 
 impl Store {
-    /// Handles a write from a client that claims to hold the lock with this fencing token.
-    ///
-    /// A token below the highest one accepted so far is stale, and the write is rejected with the output
-    /// [`Output::Refused`]. Any other write is accepted with [`Output::Stored`]. That includes an equal
-    /// token, because one holder may write several times.
+    /// Handles a write from a client that claims to hold the lock with `token`, with properties 1 and 2.
     pub fn write(&mut self, token: Zxid, ctx: &mut Ctx<'_>) {
         // solution: begin — Part D: reject a write with a stale fencing token
         if token < self.highest {

@@ -1,20 +1,36 @@
 //! The double barrier (ZooKeeper paper, §2.4). No client starts its work before all have entered, and no
 //! client returns from leaving before all have finished.
+//!
+//! A **member** is a client that is registered at the barrier. Between any two requests of a client, others may
+//! register, pass and leave. More than `size` clients may enter, and any write may end in `ConnectionLoss`.
+//!
+//! # Properties for Part D
+//!
+//! 1. **Nobody passes early.** No client passes before the barrier has had `size` members at once, because its
+//!    work may depend on the others.
+//! 2. **Nobody is left waiting.** If `size` clients enter and keep their sessions, all of them pass, however their
+//!    requests interleave. A waiter does not poll, because the others may take arbitrarily long.
+//! 3. **An open barrier stays open.** Once one client has passed, every other one does, even if all earlier
+//!    members have left or crashed. A slow client would otherwise wait for members that never return.
+//! 4. **Every client that passes is a member**, until it calls [`leave`] or its session ends. The others could
+//!    otherwise leave while it still works.
+//!
+//! # Choices that the tests fix
+//!
+//! - A member is an ephemeral child of the barrier's root, with the client's name.
+//! - The barrier is open if and only if its root has the child `ready`. The tests' other clients follow that too.
 
 use crate::path;
 use crate::recipes::group;
 use crate::zk::{Step, Zk};
 
-/// The name of the child whose creation opens the barrier. It is persistent, so that a slow client still
-/// finds it after the others have left.
+/// The name of the child that marks the barrier as open.
 const READY: &str = "ready";
 
-/// Enters the barrier at `root`, and waits until `size` clients have entered.
+/// Enters the barrier at `root`, and waits until `size` clients have entered, with properties 1 to 4.
 ///
-/// `root` must exist, and `name` must be unique among the clients. The client registers as the ephemeral
-/// child `name`, which [`group::join`] creates. Any client that counts at least `size` members creates the
-/// persistent child `ready`. A client passes once `ready` exists, even if other members have left by then.
-/// It registers even if `ready` exists already, and stays registered until it calls [`leave`].
+/// `root` must exist, and `name` must be unique among the clients. It may use [`group::join`], `members` and
+/// `zk.ensure`, all of which cope with lost replies.
 ///
 /// # Errors
 /// Passes on any error from `zk` except `ConnectionLoss`, after which it retries.

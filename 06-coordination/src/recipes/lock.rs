@@ -1,8 +1,32 @@
 //! Exclusive locks, read/write locks and leader election (ZooKeeper paper, §2.4).
 //!
-//! Each contender creates an ephemeral sequential znode under the lock's root. These znodes form a queue, and
-//! the one with the lowest sequence number holds the lock. Each waiter watches only the znode that blocks it,
-//! which avoids the herd effect.
+//! The **contenders** for a lock form a queue of znodes under its root, in the order of their sequence numbers.
+//! Two contenders **conflict** unless both want [`Access::Shared`]. Between any two requests of a client, others
+//! may join the queue, leave it from any position, or change a znode's data. Any write may end in
+//! `ConnectionLoss`.
+//!
+//! # Properties for Part D
+//!
+//! 1. **Exclusion.** A client gets the lock only when no earlier contender that conflicts with it is left,
+//!    because that one may be using the resource.
+//! 2. **Progress.** A client gets the lock once no such contender is left, whenever the last one has gone. A
+//!    client whose session has ended holds up nobody, because it can never release the lock.
+//! 3. **One place in the queue.** A call adds exactly one znode, however many requests or replies are lost. A
+//!    second one would block the queue for as long as the session lasts, and a shared one would make two holders.
+//! 4. **No herd.** A waiter does not poll, and watches one znode at a time. If the contenders before it leave in
+//!    order, it is woken only once. The cost of a release then does not grow with the number of waiting writers.
+//! 5. **Fencing.** A holder's token is higher than that of every earlier holder that conflicts with it, so that
+//!    a resource can reject a client that has lost the lock without noticing.
+//! 6. **No lock without a place.** A waiter whose znode has been deleted does not get the lock, because later
+//!    contenders no longer wait for it.
+//!
+//! # Choices that the tests fix
+//!
+//! - A contender's name consists of its session id in hexadecimal, the label `read` or `write`, and the sequence
+//!   number, as in `2f-write-0000000007`.
+//! - The token is the `czxid` of the holder's znode.
+//! - A waiter that has lost its znode fails with [`Error::SessionExpired`] when it is next woken.
+//! - [`take_a_number`] sends only creates, and one listing of the children for each `ConnectionLoss`.
 
 use crate::error::Error;
 use crate::path;
@@ -14,8 +38,8 @@ use crate::zk::{Step, Stop, Zk};
 pub struct Lock {
     /// The full path of the holder's znode. Deleting it releases the lock.
     pub path: String,
-    /// The fencing token, which the holder attaches to each write that the lock protects. It is the `czxid`
-    /// of the holder's znode, so it is higher than the token of any earlier exclusive holder.
+    /// The fencing token, which the holder attaches to each write that the lock protects. It is higher than the
+    /// token of any earlier exclusive holder.
     pub token: Zxid,
 }
 
@@ -30,13 +54,12 @@ pub enum Access {
 
 /// Waits until this client holds the lock at `root`, which must exist.
 ///
-/// An exclusive lock is held once no child of `root` has a lower sequence number than the client's own. A
-/// shared lock is held once no *writer's* child has one; their names contain `-write-`. While it waits, the
-/// client watches only the nearest child that blocks it, so that a release does not wake every waiter. That
-/// child can also disappear because its owner's session expired, without ever having held the lock.
+/// Your part starts once the client has joined the queue, and must have properties 1, 2 and 4 to 6. It may use
+/// [`in_order`].
 ///
 /// # Errors
-/// [`Error::SessionExpired`] if the client's own znode has disappeared. Passes on any error from `zk`.
+/// [`Error::SessionExpired`] if the client's own znode has disappeared. Passes on any error from `zk`, such as
+/// `NoAuth`, but it is no error that another contender has left.
 pub fn lock(zk: &mut dyn Zk, root: &str, access: Access) -> Step<Lock> {
     let name = match access {
         Access::Shared => "read",
@@ -90,13 +113,10 @@ pub fn lead(zk: &mut dyn Zk, root: &str) -> Step<Lock> {
     lock(zk, root, Access::Exclusive)
 }
 
-/// Creates exactly one ephemeral sequential child of `root` that contains `data`, and returns its name (not
-/// its path).
+/// Joins the queue at `root` with a znode that has `label` and contains `data`, with properties 2 and 3. Returns
+/// the znode's name (not its path).
 ///
-/// The name consists of the session id in hexadecimal, `label` and the sequence number, as in
-/// `2f-write-0000000007`. After `ConnectionLoss`, the create may or may not have been applied, and a blind
-/// retry could leave the client waiting behind its own first znode forever. So the function lists the
-/// children once, and retries only if none of them has this session's prefix. It sends no other requests.
+/// The session must not have a znode with this label in the queue yet, but may have one with another label.
 ///
 /// # Errors
 /// Passes on any error from `zk` except `ConnectionLoss`.

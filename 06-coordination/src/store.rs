@@ -4,8 +4,8 @@
 //!
 //! # Properties for Part D
 //!
-//! 1. **Holders never interleave.** No accepted write follows one of a later holder, because it would overwrite
-//!    that holder's work.
+//! 1. **Holders never interleave.** Once a holder's write is accepted, none of an earlier holder is, because it
+//!    would overwrite the newer work.
 //! 2. **Nothing else is rejected**, because the write may come from the client that holds the lock now.
 //!
 //! # Choice that the tests fix

@@ -102,7 +102,7 @@ impl<C: Copy + Ord> Watches<C> {
     /// Restores the watches of a client that has reconnected, and returns the events that it missed, with
     /// property 5. `nodes` is the tree as it is now.
     ///
-    /// Your part is the one-shot watches in `saved`. It may use `watch_data` and `watch_children`.
+    /// The task concerns only the one-shot watches in `saved`. It may use `watch_data` and `watch_children`.
     pub fn take_up(&mut self, connection: C, saved: SavedWatches, nodes: &Nodes) -> Vec<Event> {
         let mut missed = Vec::new();
         // solution: begin — Part C: restore watches after a reconnect

@@ -6,9 +6,9 @@
 //!
 //! # Properties for Part D
 //!
-//! 1. **Nobody passes early.** No client passes before the barrier has had `size` members at once, because its
+//! 1. **No early start.** No client passes before the barrier has had `size` members at once, because its
 //!    work may depend on the others.
-//! 2. **Nobody is left waiting.** If `size` clients enter and keep their sessions, all of them pass, however their
+//! 2. **Progress.** If `size` clients enter and keep their sessions, all of them pass, however their
 //!    requests interleave. A waiter does not poll, because the others may take arbitrarily long.
 //! 3. **An open barrier stays open.** Once one client has passed, every other one does, even if all earlier
 //!    members have left or crashed. A slow client would otherwise wait for members that never return.

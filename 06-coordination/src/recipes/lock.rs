@@ -10,7 +10,7 @@
 //! 1. **Exclusion.** A client gets the lock only when no earlier contender that conflicts with it is left,
 //!    because that one may be using the resource.
 //! 2. **Progress.** A client gets the lock once no such contender is left, whenever the last one has gone. A
-//!    client whose session has ended holds up nobody, because it can never release the lock.
+//!    client whose session has ended blocks no other, because it can never release the lock.
 //! 3. **One place in the queue.** A call adds exactly one znode, however many requests or replies are lost. A
 //!    second one would block the queue for as long as the session lasts, and a shared one would make two holders.
 //! 4. **No herd.** A waiter does not poll, and watches one znode at a time. If the contenders before it leave in
@@ -54,7 +54,7 @@ pub enum Access {
 
 /// Waits until this client holds the lock at `root`, which must exist.
 ///
-/// Your part starts once the client has joined the queue, and must have properties 1, 2 and 4 to 6. It may use
+/// The client joins the queue with [`take_a_number`]. The rest must have properties 1, 2 and 4 to 6, and may use
 /// [`in_order`].
 ///
 /// # Errors

@@ -170,7 +170,7 @@ pub fn decode(bytes: &[u8], port: u16) -> Result<Packet, WireError> {
 ///
 /// # Errors
 /// Returns `WireError::Length` if a field is truncated or the payload's size differs from `length`, and
-/// `WireError::Type` for an unknown `kind`.
+/// `WireError::Type(kind)` for an unknown `kind`.
 fn read(
     kind: u8,
     tsi: Tsi,

@@ -95,7 +95,8 @@ fn expect_delivered(rule: &str, expected: &[&str], receiver: &mut Solo<Node>) {
     expect(rule, expected.to_vec(), got.iter().map(String::as_str).collect());
 }
 
-/// Fires the repair timer, and returns the sequence numbers in the NAK that it causes, if any.
+/// Fires the repair timer, and returns the sequence numbers in the NAK that it causes, if any. They are
+/// sorted, because their order is free.
 fn fire_repair_timer(receiver: &mut Solo<Node>) -> Vec<u32> {
     let (timer, sent) = receiver.fire_next_timer().expect("a timer should be set while a packet is missing");
     let rule = match timer {
@@ -108,11 +109,14 @@ fn fire_repair_timer(receiver: &mut Solo<Node>) -> Vec<u32> {
     };
     expect(format!("{rule} (the next timer to fire)"), Timer::Repair, timer);
     assert!(sent.len() <= 1, "expected at most one NAK for all missing packets, got {sent:?}");
-    let naks = sent.iter().flat_map(|sent| match &sent.message {
-        Packet::Nak { sqns, .. } => sqns.iter().map(|sqn| sqn.0).collect::<Vec<_>>(),
-        other => panic!("expected a NAK, got {other:?}"),
-    });
-    naks.collect()
+
+    let mut requested = Vec::new();
+    for nak in sent {
+        let Packet::Nak { sqns, .. } = &nak.message else { panic!("expected a NAK, got {:?}", nak.message) };
+        requested.extend(sqns.iter().map(|sqn| sqn.0));
+    }
+    requested.sort_unstable();
+    requested
 }
 
 /// Returns the time until `timer` fires, if it is set.
@@ -168,6 +172,14 @@ fn payload(sqn: u32) -> Data {
 /// Reads everything that the window can deliver, up to a limit that no test reaches.
 fn read_all(window: &mut ReceiveWindow) -> Vec<Next> {
     std::iter::from_fn(|| window.read()).take(20).collect()
+}
+
+/// Calls `ask`, and returns its packets from oldest to newest, because their order is free.
+fn ask_sorted(window: &mut ReceiveWindow, now: Time, back_off: Duration) -> Vec<Sqn> {
+    let next = window.next();
+    let mut due = window.ask(now, back_off);
+    due.sort_by_key(|sqn| sqn.ahead_of(next));
+    due
 }
 
 /// Returns the packets among the first 12 from `first` that are in `BackOff`, as distances from `first`.
@@ -321,7 +333,11 @@ fn part_d_ask_follows_the_deadlines() {
 
         // The first back-off ends at 10 ms.
         expect(rule("no NAK is due before the deadline"), vec![], window.ask(at(9), ms(1)));
-        expect(rule("at the deadline, missing packets are due"), missing.clone(), window.ask(at(10), ms(1)));
+        expect(
+            rule("at the deadline, missing packets are due"),
+            missing.clone(),
+            ask_sorted(&mut window, at(10), ms(1)),
+        );
         expect(
             rule("a NAK waits `confirmation` for its NCF"),
             Some(at(10 + CONFIRMATION_MS)),
@@ -335,7 +351,11 @@ fn part_d_ask_follows_the_deadlines() {
             Some(at(115 + 7)),
             window.wakes_at(),
         );
-        expect(rule("the NAK is repeated after that back-off"), missing, window.ask(at(115 + 7), ms(1)));
+        expect(
+            rule("the NAK is repeated after that back-off"),
+            missing,
+            ask_sorted(&mut window, at(115 + 7), ms(1)),
+        );
 
         // The run now continues in two ways. In a copy of the window, the second NAK gets no NCF either.
         let second_timeout = at(115 + 7 + CONFIRMATION_MS);
@@ -609,7 +629,7 @@ fn check_ask(before: &[State]) {
     // The three kinds of missing packet have their deadlines at 300, 500 and 700 ms.
     for now_ms in [299, 300, 500, 700] {
         let mut window = window_with(before);
-        let asked = window.ask(at(now_ms), ms(7));
+        let asked = ask_sorted(&mut window, at(now_ms), ms(7));
 
         // A `WAIT_NCF` packet has used its only NAK, so a timeout makes it lost. A `WAIT_DATA` packet has
         // not.
@@ -705,7 +725,7 @@ fn part_d_gap_is_asked_for_after_a_random_wait() {
     expect("no NAK is due before the first deadline", vec![], window.ask(at(9), ms(1)));
     expect("a known packet keeps its deadline", vec![Sqn(0)], window.ask(at(10), ms(1)));
     expect("new packets have the deadline `now + back_off`", Some(at(25)), window.wakes_at());
-    expect("new packets share their deadline", vec![Sqn(1), Sqn(2)], window.ask(at(25), ms(1)));
+    expect("new packets share their deadline", vec![Sqn(1), Sqn(2)], ask_sorted(&mut window, at(25), ms(1)));
 
     // Of four packets that back off until 10 ms, only the second arrives.
     for first in STARTS {
@@ -713,11 +733,9 @@ fn part_d_gap_is_asked_for_after_a_random_wait() {
         window.reach(first.plus(3), at(0), ms(10));
         window.fill(first.plus(1), payload(1));
         expect(
-            format!(
-                "NAKs name the missing packets in order, also across the wraparound (window from {first})"
-            ),
+            format!("NAKs name the missing packets, also across the wraparound (window from {first})"),
             vec![first, first.plus(2), first.plus(3)],
-            window.ask(at(10), ms(1)),
+            ask_sorted(&mut window, at(10), ms(1)),
         );
     }
 
@@ -807,7 +825,7 @@ fn part_d_confirmation_of_another_nak_keeps_the_own_back() {
         expect(
             format!("an NCF suppresses the NAK for its own packet only (window from {first})"),
             vec![first, first.plus(1), first.plus(3)],
-            window.ask(at(10), ms(1)),
+            ask_sorted(&mut window, at(10), ms(1)),
         );
     }
 
@@ -1022,8 +1040,19 @@ fn part_d_nak_asks_for_no_more_packets_than_it_can_name() {
     check_timer_of_two_sources(TSI, other);
     check_timer_of_two_sources(other, TSI);
 
+    check_gap_that_fills_one_nak();
     check_long_gap();
     check_losses_of_two_sources();
+}
+
+/// Checks that a gap is not split if one NAK can list it.
+fn check_gap_that_fills_one_nak() {
+    let mut receiver = receiver_from(0);
+    receiver.receive(SOURCE, spm(1, 0, MAX_NAK_SQNS as u32 - 1));
+
+    let (_, sent) = receiver.fire_next_timer().expect("a timer should be set while packets are missing");
+
+    expect("63 packets that are due together share one NAK (the number of NAKs)", 1, naks(sent).len());
 }
 
 /// Checks that a gap that needs 3 NAKs is requested completely, and each packet once.
@@ -1118,7 +1147,7 @@ fn part_d_source_expires_when_it_is_silent() {
     // An SPM controls two timers, and this first check concerns the other one: a receiver that has no SPM
     // from a source sends an SPM request (SPMR) when `Timer::SpmIsDue` fires. Here, another receiver, node 2,
     // multicasts SPMRs for `TSI`, whose SPM has arrived, and for an unknown source with port 2. Neither may
-    // start that timer (see the doc comment of `Receiver::packet`).
+    // start that timer (property 6 in `receiver.rs`).
     expect("an SPM cancels the request for one", None, wait_for(&receiver, &Timer::SpmIsDue(TSI)));
     for tsi in [TSI, Tsi { port: 2, ..TSI }] {
         receiver.receive(NodeId(2), Packet::Spmr { tsi });
@@ -1428,9 +1457,8 @@ fn part_d_loss_beyond_repair_is_told_before_the_next_message() {
     expect("a distant trailing edge causes one loss", vec![Next::Lost(2_000_000_000)], read_all(&mut window));
 
     // Counted from `first`, packets 0 and 1 are missing, and 2 has arrived. The trailing edge 7 also passes
-    // the 4 packets 3 to 6, which have no slot. The doc comment of `give_up_before` allows it to drop
-    // received packets only if more than `size` (4) packets have no slot, so packet 2 must still be
-    // delivered.
+    // the 4 packets 3 to 6, which have no slot. That is not more than `size` (4), so it is no jump, and
+    // packet 2 must still be delivered (property 6 in `receive_window.rs`).
     for first in STARTS {
         let mut window = window_from(first);
         window.reach(first.plus(2), at(0), ms(1));
@@ -1563,7 +1591,7 @@ fn check_jumps(first: Sqn) {
     expect(
         format!("after a jump, the newest 4 packets are requested (window from {first})"),
         newest,
-        window.ask(at(1), ms(1)),
+        ask_sorted(&mut window, at(1), ms(1)),
     );
 }
 

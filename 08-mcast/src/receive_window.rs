@@ -1,15 +1,36 @@
-//! The receive window: tracks which packets of one source are missing, and when to send NAKs for them (RFC
-//! 3208, section 6).
+//! The receive window: decides which packets of one source to deliver, to request and to give up (RFC 3208,
+//! section 6). It does no I/O: the caller passes the time and the random back-offs.
 //!
-//! A missing packet moves through three states. Each ends with an event or with a timeout:
+//! A packet is **known** once the window has learned that the source sent it or a later one. It is **missing**
+//! while it is known, but has neither arrived nor been given up as **lost**. Sequence numbers wrap around.
 //!
-//! ```text
-//!             timeout: send NAK             NCF               data
-//!   BackOff ─────────────────────> WaitNcf ─────> WaitData ──────────> Received
-//!    │  ^                            │ timeout     │ ^ timeout
-//!    │  └────────────────────────────┴─────────────┘ │
-//!    └─── NCF for another receiver's NAK ────────────┘
-//! ```
+//! # Properties for Part D
+//!
+//! 1. **Order.** The application gets each packet exactly once and in sequence, as data or as a loss, as soon
+//!    as no earlier one is missing. It must never miss a message without a report.
+//! 2. **Persistence.** Every missing packet, and no other, is requested again and again, because a NAK, its
+//!    NCF and its repair can each be lost. Only properties 3 and 4 delay a request.
+//! 3. **No implosion.** Many receivers miss the same packet at the same moment, and time out together too.
+//!    Every NAK therefore comes at the end of one back-off of its own, which nothing shortens or extends.
+//! 4. **Suppression.** While an answer may be on its way, another request would only add load. A packet has no
+//!    back-off for `patience.confirmation` after its NAK, or for `patience.repair` after an NCF for it,
+//!    whichever receiver has caused that NCF. Only the latest of these events counts.
+//! 5. **No endless wait.** A missing packet blocks all later ones. It is lost as soon as, and only if, the
+//!    source no longer has it, it is not among the newest `patience.size` known packets, or it has had
+//!    `patience.tries` NAKs and property 4 gives no more reason to wait. It never becomes missing again.
+//! 6. **No waste.** A packet that has arrived is delivered, whatever the source has discarded since. Only a
+//!    jump, as defined below, may turn it into a loss.
+//!
+//! # Choices that the tests fix
+//!
+//! - Only `ask` notices that a deadline has come, which it has once `now` reaches it. A wait counts from the
+//!   `now` of the call that begins it, and a back-off lasts for that call's `back_off`.
+//! - Consecutive lost packets are read as one [`Next::Lost`].
+//! - A call that has nothing to do leaves the window equal (`==`) to what it was.
+//! - A **jump** is a `reach` that makes at least `patience.size` packets known, or a `give_up_before` that
+//!   makes more than that many known.
+//!
+//! The tests jump by billions of packets, which is too many to give each a slot.
 
 use crate::packet::Data;
 use crate::serial::Sqn;
@@ -52,12 +73,11 @@ impl Default for Patience {
 /// far.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Slot {
-    /// The packet is missing. The receiver requests it with a NAK at the deadline, unless the source first
-    /// confirms another receiver's request for it (NCF).
+    /// The packet is missing, and its back-off is running.
     BackOff { until: Time, tries: u32 },
-    /// The receiver has requested the packet with a NAK, and waits for the source's confirmation (NCF).
+    /// The packet is missing, and the receiver waits for the source's confirmation (NCF).
     WaitNcf { until: Time, tries: u32 },
-    /// The source has confirmed a NAK, and the receiver waits for the retransmission.
+    /// The packet is missing, and the receiver waits for the retransmission.
     WaitData { until: Time, tries: u32 },
     /// The packet has arrived, and is buffered until it can be delivered in order.
     Received(Data),
@@ -139,19 +159,15 @@ impl ReceiveWindow {
         self.slots.get(self.index(sqn)?)
     }
 
+    /// Returns the slot of packet `sqn`, if it has one.
     fn slot_mut(&mut self, sqn: Sqn) -> Option<&mut Slot> {
         let index = self.index(sqn)?;
         self.slots.get_mut(index)
     }
 
-    /// Records that the source has sent all packets up to and including `lead`.
+    /// Records that the source has sent all packets up to and including `lead`, with properties 2, 3, 5 and 6.
     ///
-    /// Each packet that was unknown so far becomes missing, with no NAKs sent and the deadline
-    /// `now + back_off`. Known packets keep their state, and a `lead` before `next` changes nothing.
-    ///
-    /// Only the newest `patience.size` packets can be waited for. Older ones that are missing become lost.
-    /// Memory use must stay bounded even if `lead` is billions of packets ahead (see `skip_to`). If such a
-    /// jump moves the window past every known packet, the buffered ones may count as lost too.
+    /// It may use `index`, `give_up` and `skip_to`.
     pub fn reach(&mut self, lead: Sqn, now: Time, back_off: Duration) {
         // solution: begin — Part D: detect missing packets
         let Some(ahead) = self.index(lead) else { return };
@@ -174,10 +190,10 @@ impl ReceiveWindow {
         // solution: end
     }
 
-    /// Marks the missing packets before `trail` as lost, because the source can no longer retransmit them.
+    /// Records that the source has sent all packets before `trail` and no longer has them, with properties 5
+    /// and 6.
     ///
-    /// This includes packets that have no slot yet; memory use must stay bounded however many there are.
-    /// Packets that have arrived are still delivered, unless more than `patience.size` have no slot.
+    /// It may use `index`, `give_up` and `skip_to`.
     pub fn give_up_before(&mut self, trail: Sqn) {
         // solution: begin — Part D: give up on unrecoverable packets
         let Some(gone) = self.index(trail) else { return };
@@ -203,8 +219,8 @@ impl ReceiveWindow {
         self.next = next;
     }
 
-    /// Stores a packet's payload, and returns whether it was still missing. Call [`reach`](Self::reach)
-    /// first, so that the packet has a slot.
+    /// Stores a packet's payload, and returns whether it was stored. It ignores a duplicate, and a packet that
+    /// has no slot.
     pub fn fill(&mut self, sqn: Sqn, data: Data) -> bool {
         match self.slot_mut(sqn) {
             None | Some(Slot::Received(_)) => false,
@@ -215,11 +231,10 @@ impl ReceiveWindow {
         }
     }
 
-    /// Handles the source's confirmation (NCF) that it will retransmit packet `sqn`, whichever receiver sent
-    /// the request (NAK).
+    /// Records the source's confirmation (NCF) of some receiver's NAK for packet `sqn`, with properties 4 to 6.
+    /// This call does not make a packet known.
     ///
-    /// A missing packet, in any of its three states, then waits for the retransmission until
-    /// `now + patience.repair`, and keeps its count of NAKs. An NCF for any other packet changes nothing.
+    /// It may use `slot_mut`.
     pub fn confirm(&mut self, sqn: Sqn, now: Time) {
         // solution: begin — Part D: suppress a NAK after an NCF
         let until = now + self.patience.repair;
@@ -233,12 +248,8 @@ impl ReceiveWindow {
         // solution: end
     }
 
-    /// Advances every missing packet whose deadline is at or before `now`. Returns, in order, the packets for
-    /// which a NAK must be sent now.
-    ///
-    /// A packet whose back-off has ended is returned, counts one more NAK, and waits `patience.confirmation`
-    /// for the NCF. A packet whose NCF or retransmission has timed out backs off again until
-    /// `now + back_off`, or becomes lost if `patience.tries` NAKs have been sent for it.
+    /// Acts on the deadlines that have come, with properties 2 to 5. Returns the packets to request now, in any
+    /// order.
     pub fn ask(&mut self, now: Time, back_off: Duration) -> Vec<Sqn> {
         // solution: begin — Part D: collect the NAKs that are due
         let mut asked = Vec::new();
@@ -268,11 +279,7 @@ impl ReceiveWindow {
         self.slots.iter().filter_map(Slot::deadline).min()
     }
 
-    /// Removes and returns the next item in sequence order, or `None` if the next packet is missing or
-    /// unknown.
-    ///
-    /// Consecutive lost packets, including those counted in `lost`, are returned as a single [`Next::Lost`],
-    /// before any packet that follows them.
+    /// Removes and returns the next item for the application, if there is one yet, with property 1.
     pub fn read(&mut self) -> Option<Next> {
         // solution: begin — Part D: deliver packets in order
         while let Some(Slot::Lost) = self.slots.front() {

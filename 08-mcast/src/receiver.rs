@@ -1,4 +1,38 @@
 //! The receiver: keeps a session for each source, and sends NAKs for missing packets (RFC 3208, section 6).
+//!
+//! [`Packet`] says what each packet means. Any packet may be lost, delayed, reordered or duplicated. A **data
+//! packet** is an ODATA or an RDATA.
+//!
+//! # Properties for Part D
+//!
+//! Each property holds for every session, whatever state the other sessions are in.
+//!
+//! 1. **Prompt delivery.** Each message and each loss is output as soon as the session's window allows,
+//!    because no further packet may ever arrive.
+//! 2. **No evidence is wasted.** The window learns all that an SPM, a data packet or an NCF shows about which
+//!    packets exist, have arrived, are being repaired or are gone, because no other packet may show it again.
+//!    That includes duplicates of data, and holds before the session's first SPM and after its `fin`.
+//! 3. **Stale SPMs do nothing.** An SPM that is not newer than an earlier one of its session has no effect at
+//!    all, because it describes the past. A session's first SPM may have any number, and the numbers wrap
+//!    around.
+//! 4. **No history.** A session starts at the first data packet that arrives, or just after the leading edge
+//!    of an SPM that arrives before it. Otherwise each new receiver would make the source repeat its whole
+//!    window. No other packet starts a session, and neither does an SPM with `fin`.
+//! 5. **NAKs are few and on time.** Back-offs are random, so that receivers do not send together, and a gap
+//!    has only one. Packets that are due together are requested at once, and share one NAK unless there are
+//!    more than the [`MAX_NAK_SQNS`] that it can list.
+//! 6. **A NAK needs an address**, which is the one in the newest SPM. For exactly as long as a session has
+//!    none, it keeps requesting an SPM. During that time, its packets use up none of their allowed NAKs.
+//! 7. **A session ends with its source**, and not before, so that the application knows when to stop waiting.
+//!    An SPM with `fin` shows that the source has ended, and so does `SESSION_TIMEOUT` without a new SPM.
+//!
+//! # Choices that the tests fix
+//!
+//! - A NAK may list its packets in any order.
+//! - `Timer::Repair` is due at the earliest deadline of the sessions that have an address, and is not set if
+//!   there is none. A back-off runs even while its session has no address.
+//! - `Timer::SpmIsDue` is set exactly while a session has no SPM. Another receiver's SPMR may postpone it.
+//! - `Timer::Expiry` is due `SESSION_TIMEOUT` after the session's start or its newest SPM.
 
 use crate::node::{Ctx, Output, Timer};
 use crate::packet::{MAX_NAK_SQNS, Packet, Tsi};
@@ -59,23 +93,9 @@ impl Receiver {
         &self.sessions
     }
 
-    /// Handles a packet from the node `from`. It delivers what has become deliverable, sends the NAKs that
-    /// are due, and updates `Timer::Repair`. A newly detected gap gets a random back-off, so it causes no NAK
-    /// at once.
+    /// Handles a packet of any kind from the node `from`, with properties 1 to 7.
     ///
-    /// - **SPM**: for an unknown source, starts a session at `lead + 1`, unless `fin` is set. A session's
-    ///   first SPM may have any number. A later one that is not newer than the previous one is ignored,
-    ///   whatever it contains. Otherwise the SPM, with or without `fin`, updates the session's address, SPM
-    ///   number and `ended` flag, and both edges of its window. It also cancels `Timer::SpmIsDue`, and
-    ///   restarts `Timer::Expiry` with `SESSION_TIMEOUT`. In an existing session, no other packet does either.
-    /// - **ODATA and RDATA**: for an unknown source, starts a session at this packet. Stores the payload, and
-    ///   applies the packet's `trail`, even if the packet is a duplicate.
-    /// - **NCF**: confirms each listed packet, which also shows that it exists. The list may be in any order.
-    ///   An NCF is ignored for an unknown source.
-    /// - **Other packets** need no action. An SPMR may postpone this receiver's own request for an SPM, but
-    ///   never starts one.
-    ///
-    /// Data and NCFs also take effect before a session's first SPM, and after its `fin`.
+    /// It may use `join`, `back_off`, `deliver` and `ask`.
     pub fn packet(&mut self, from: NodeId, packet: Packet, ctx: &mut Ctx<'_>) {
         // solution: begin — Part D: handle packets and send NAKs
         let Some(tsi) = packet.tsi() else { return };
@@ -129,13 +149,9 @@ impl Receiver {
         // solution: end
     }
 
-    /// Sends the retransmission requests (NAKs) that are due. If the receiver gives up on a missing packet,
-    /// it also delivers the packets that were waiting behind it. This method is also the handler of
-    /// `Timer::Repair`.
+    /// Acts on the deadlines that have come, with properties 1, 5 and 6. This is the handler of `Timer::Repair`.
     ///
-    /// All due packets of a session share one NAK, or several if there are more than [`MAX_NAK_SQNS`]. A
-    /// session whose address is unknown is skipped. Afterwards, `Timer::Repair` is set to the earliest
-    /// deadline of the other sessions, or canceled if they have no missing packet.
+    /// It may use `back_off` and `deliver`.
     pub fn ask(&mut self, ctx: &mut Ctx<'_>) {
         // solution: begin — Part D: handle packets and send NAKs
         let now = ctx.now();
@@ -185,7 +201,8 @@ impl Receiver {
         Duration::from_micros(1 + ctx.random(max_us.max(1)))
     }
 
-    /// Returns the session of `tsi`. If there is none, starts one that delivers from packet `next`.
+    /// Returns the session of `tsi`. If there is none, starts one that delivers from packet `next`, and sets
+    /// its `Timer::SpmIsDue` and `Timer::Expiry`.
     fn join(&mut self, from: NodeId, tsi: Tsi, next: Sqn, ctx: &mut Ctx<'_>) -> &mut Session {
         match self.sessions.entry(tsi) {
             Entry::Occupied(entry) => entry.into_mut(),

@@ -1,4 +1,35 @@
 //! The source: sends numbered data, heartbeats and retransmissions (RFC 3208, section 5).
+//!
+//! [`Packet`] says what each packet means. The source sends every packet to the whole group.
+//!
+//! # Properties for Part C
+//!
+//! 1. **The rate limit is the only delay.** New data leaves as early as the token bucket allows, even if
+//!    nothing more is published. It never leaves earlier, because a burst overflows the network's queues.
+//! 2. **Nothing is skipped.** Everything that is published leaves exactly once as ODATA, in order and with
+//!    consecutive numbers, because a gap in the numbers is a receiver's only evidence of a loss.
+//! 3. **Edges are current.** The edges in a packet are those of the transmit window when that packet leaves,
+//!    and a packet that has left has entered the window. Receivers decide from the edges what to request.
+//! 4. **A lost last packet is detected soon.** Any ODATA or RDATA may be the last for a long time, and may be
+//!    lost. The whole series of heartbeats follows it, from the shortest interval on.
+//! 5. **A busy source still sends its address.** No heartbeat is due while data flows, but a receiver can
+//!    request nothing until it has an SPM.
+//! 6. **Confirmations are early and true.** The group learns of every request that the source can serve, even
+//!    a repeated one, before any repair for it, so that other receivers need not send theirs. No other packet
+//!    is confirmed, because receivers would wait for a repair that cannot come.
+//! 7. **One repair serves all.** Many receivers request the same packet, so its repairs are at least
+//!    [`REPAIRED`] apart. A repair can be lost too, so nothing else delays or prevents the repair of a
+//!    requested packet that the source still has.
+//!
+//! # Choices that the tests fix
+//!
+//! - New data costs the length of its payload plus [`HEADS`]. Other packets, including repairs, cost nothing.
+//! - While data waits, `Timer::Rate` is due exactly when the next packet can leave.
+//! - Each ODATA is reported at once, as `Output::Published`.
+//! - For property 5, an SPM directly follows each of the session's first `INITIAL_PACKETS` data packets, and
+//!   any that leaves `AMBIENT_SPM_INTERVAL` or more after the previous SPM. New data causes no other SPM.
+//! - A NAK gets at most one NCF, which is never empty and may list its packets in any order. A NAK for an
+//!   evicted packet may also get an SPM.
 
 use crate::node::{Ctx, Output, Timer};
 use crate::packet::{Packet, Tsi};
@@ -75,7 +106,7 @@ pub struct Source {
     announcements: u32,
     /// The number of heartbeats since the last data or repair, which selects the next interval.
     heartbeat: usize,
-    /// The recently retransmitted packets, each with the time of its retransmission.
+    /// Retransmitted packets, each with a time, for property 7. No provided code uses this.
     repaired: VecDeque<(Sqn, Time)>,
 }
 
@@ -134,13 +165,9 @@ impl Source {
         self.transmit(ctx);
     }
 
-    /// Sends queued packets for as long as the token bucket allows. A packet costs its length plus [`HEADS`].
-    /// If tokens are missing, it sets `Timer::Rate` to the bucket's wait, and the packet stays queued.
+    /// Handles newly queued messages and `Timer::Rate`, with properties 1 to 5.
     ///
-    /// Each packet is stored in the transmit window, multicast as ODATA with the current trailing edge, and
-    /// reported as `Output::Published`. It also restarts the heartbeat. An SPM directly follows each of the
-    /// first `INITIAL_PACKETS` packets, and any packet sent `AMBIENT_SPM_INTERVAL` or more after the previous
-    /// SPM. This method sends no other SPM.
+    /// It may use `send`, `send_spm` and `restart_heartbeat`.
     pub fn transmit(&mut self, ctx: &mut Ctx<'_>) {
         if self.announcements > 0 {
             return;
@@ -180,15 +207,9 @@ impl Source {
         }
     }
 
-    /// Handles a NAK for `sqns`. Only packets in the transmit window can be repaired; if there are none, no
-    /// NCF is sent.
+    /// Handles a NAK for `sqns`, with properties 3, 4, 6 and 7.
     ///
-    /// The source first multicasts one NCF that lists those packets, in any order. It then multicasts RDATA
-    /// for each of them, with the current trailing edge, unless it has retransmitted the packet less than
-    /// [`REPAIRED`] ago. A repair does not wait for tokens, and restarts the heartbeat.
-    ///
-    /// For packets that have left the window, the source may send an SPM, whose trailing edge shows that they
-    /// are gone.
+    /// It may use `send`, `send_spm` and `restart_heartbeat`.
     fn repair(&mut self, sqns: &[Sqn], ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: handle a NAK
         let now = ctx.now();
@@ -237,6 +258,7 @@ impl Source {
         ctx.set_timer(Timer::Heartbeat, wait);
     }
 
+    /// Starts the series of heartbeats again, from its shortest interval.
     fn restart_heartbeat(&mut self, ctx: &mut Ctx<'_>) {
         self.heartbeat = 0;
         let wait = if self.announcements > 0 { ANNOUNCE_INTERVAL } else { HEARTBEAT_INTERVAL };
@@ -253,6 +275,7 @@ impl Source {
         self.last_spm_at = ctx.now();
     }
 
+    /// Multicasts `packet` to the group.
     fn send(&self, packet: Packet, ctx: &mut Ctx<'_>) {
         ctx.broadcast(&self.group, packet);
     }

@@ -1,8 +1,9 @@
 //! The receive window: decides which packets of one source to deliver, to request and to give up (RFC 3208,
 //! section 6). It does no I/O: the caller passes the time and the random back-offs.
 //!
-//! A packet is **known** once the window has learned that the source sent it or a later one. It is **missing**
-//! while it is known, but has neither arrived nor been given up as **lost**. Sequence numbers wrap around.
+//! A packet is **known** once the window has learned that the source sent it or a later one. It is
+//! **missing** while it is known, but has neither arrived nor been given up as **lost**. Sequence numbers
+//! wrap around.
 //!
 //! # Properties for Part D
 //!

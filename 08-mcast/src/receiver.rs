@@ -18,9 +18,9 @@
 //! 4. **No history.** A session starts at the first data packet that arrives, or just after the leading edge
 //!    of an SPM that arrives before it. Otherwise each new receiver would make the source repeat its whole
 //!    window. No other packet starts a session, and neither does an SPM with `fin`.
-//! 5. **NAKs are few and on time.** Back-offs are random, so that receivers do not send together, and a gap
-//!    has only one. Packets that are due together are requested at once, and share one NAK unless there are
-//!    more than the [`MAX_NAK_SQNS`] that it can list.
+//! 5. **NAKs are few and on time.** Back-offs are random, so that receivers do not send together, but the
+//!    packets of a gap share theirs. Packets that are due together are requested at once, in a single NAK
+//!    unless there are more than the [`MAX_NAK_SQNS`] that it can list.
 //! 6. **A NAK needs an address**, which is the one in the newest SPM. For exactly as long as a session has
 //!    none, it keeps requesting an SPM. During that time, its packets use up none of their allowed NAKs.
 //! 7. **A session ends with its source**, and not before, so that the application knows when to stop waiting.
@@ -149,7 +149,7 @@ impl Receiver {
         // solution: end
     }
 
-    /// Acts on the deadlines that have come, with properties 1, 5 and 6. This is the handler of `Timer::Repair`.
+    /// Handles `Timer::Repair`: acts on the deadlines that have come, with properties 1, 5 and 6.
     ///
     /// It may use `back_off` and `deliver`.
     pub fn ask(&mut self, ctx: &mut Ctx<'_>) {

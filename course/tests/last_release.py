@@ -1,0 +1,143 @@
+#!/usr/bin/python3
+"""Checks that students lose neither points nor work when the course is upgraded from `.ci/last-release`.
+
+    last_release.py grade [LAB…]     `grade` gives full points to that release's solution of each lab
+    last_release.py update [LAB…]    `starter --update` keeps a student's code, before, during and after each part
+
+The release's own tool generates the students' files. The script needs Python 3.11 and Linux namespaces.
+"""
+
+from __future__ import annotations
+
+import difflib
+import shlex
+import shutil
+import sys
+from collections import Counter
+from pathlib import Path
+
+from finished_paths import LABS, ROOT, Failure, Lab, Report, read_toml, run
+from real_grading import empty_path, grade, points_of
+
+COMMIT = (ROOT / ".ci" / "last-release").read_text(encoding="utf-8").strip()
+RELEASE = ROOT / "target" / "last-release" / COMMIT
+
+# The text of each Rust file under a lab's `src/`, by its path in the lab.
+Sources = dict[Path, str]
+
+
+def build_release() -> None:
+    """Unpacks the release, and builds its tool."""
+    if not RELEASE.exists():
+        run(shlex.join(["git", "clone", "--quiet", "--no-checkout", str(ROOT), str(RELEASE)]), ROOT).expect()
+    run(f"git checkout --quiet {COMMIT}", RELEASE).expect()
+    run("cargo build --package course", RELEASE).expect()
+
+
+def released_starter(lab: Lab, name: str, last_solved_part: str | None = None) -> Path:
+    """Generates the release's starter of `lab`."""
+    starter = empty_path(name)
+    command = ["target/debug/course", "starter", str(starter), "--lab", lab.number]
+    if last_solved_part:
+        command += ["--solved", f"{lab.number}:{last_solved_part}"]
+    run(shlex.join(command), RELEASE).expect()
+    return starter
+
+
+def released_parts(lab: Lab) -> list[str]:
+    """Returns the letters of the lab's parts in the release."""
+    return [part["id"] for part in read_toml(RELEASE / lab.directory / "lab.toml")["part"]]
+
+
+def sources_in(workspace: Path, lab: Lab) -> Sources:
+    """Reads the sources of `lab`."""
+    directory = workspace / lab.directory
+    files = sorted(directory.glob("src/**/*.rs"))
+    return {file.relative_to(directory): file.read_text(encoding="utf-8") for file in files}
+
+
+def check_points(lab: Lab) -> None:
+    """Grades the release's solution as a student's upload."""
+    solved = released_starter(lab, "released", released_parts(lab)[-1])
+    uploads = empty_path("uploads")
+    shutil.copytree(solved / lab.directory, uploads / "released" / lab.directory)
+
+    points = grade(uploads, lab.number)
+    if points != {"released": points_of(set(lab.parts))}:
+        raise Failure(f"got {points}")
+
+
+def halfway(before: Sources, after: Sources) -> Sources:
+    """Returns `before` with the first of each file's changes toward `after`."""
+    sources = dict(after)
+    for file, text in before.items():
+        old = text.splitlines(keepends=True)
+        new = after[file].splitlines(keepends=True)
+        first_hunk = next(difflib.SequenceMatcher(None, old, new, autojunk=False).get_grouped_opcodes(), None)
+        if first_hunk:
+            _, _, old_end, _, new_end = first_hunk[-1]
+            sources[file] = "".join(new[:new_end] + old[old_end:])
+    return sources
+
+
+def code_lines(text: str) -> Counter[str]:
+    """Counts the lines that are neither blank nor comments."""
+    lines = [line.strip() for line in text.splitlines()]
+    return Counter(line for line in lines if line and not line.startswith("//"))
+
+
+def check_update(lab: Lab, work: Sources) -> None:
+    """Updates a workspace of the release that contains `work`. The student must have nothing to merge."""
+    workspace = released_starter(lab, "released")
+    given = sources_in(workspace, lab)
+    for file, text in work.items():
+        (workspace / lab.directory / file).parent.mkdir(parents=True, exist_ok=True)
+        (workspace / lab.directory / file).write_text(text, encoding="utf-8")
+
+    result = run(shlex.join(["cargo", "course", "starter", str(workspace), "--update"]), ROOT)
+    result.expect()
+
+    if [*workspace.rglob("*.new"), *workspace.rglob("*.mine")]:
+        raise result.failure("no file to merge")
+    updated = sources_in(workspace, lab)
+    for file, text in work.items():
+        written = code_lines(text) - code_lines(given.get(file, ""))
+        lost = written - code_lines(updated.get(file, ""))
+        if lost:
+            raise Failure(f"{file} has lost these lines: {list(lost)}")
+
+
+def check_updates(lab: Lab, report: Report) -> None:
+    """Checks the update of an untouched lab, and then during and after each of its parts."""
+    before = sources_in(released_starter(lab, "released"), lab)
+    report.step(f"an untouched lab {lab.number} updates", check_update, lab, before)
+    for part in released_parts(lab):
+        after = sources_in(released_starter(lab, "released", part), lab)
+        report.step(f"{lab.number}:{part} updates when begun", check_update, lab, halfway(before, after))
+        report.step(f"{lab.number}:{part} updates when finished", check_update, lab, after)
+        before = after
+
+
+def main() -> None:
+    """Runs the check that the command line names."""
+    numbers = sys.argv[2:] or sorted(LABS)
+    if len(sys.argv) < 2 or sys.argv[1] not in ("grade", "update") or not set(numbers) <= set(LABS):
+        print(__doc__, file=sys.stderr)
+        sys.exit(2)
+
+    build_release()
+    report = Report()
+    for number in numbers:
+        lab = LABS[number]
+        if not (RELEASE / lab.directory).exists():
+            print(f"     the release has no lab {number}")
+        elif sys.argv[1] == "grade":
+            report.step(f"the release's solution of lab {number} gets full points", check_points, lab)
+        else:
+            check_updates(lab, report)
+    print(f"{report.passed} passed, {report.failed} failed")
+    sys.exit(1 if report.failed or not report.passed else 0)
+
+
+if __name__ == "__main__":
+    main()

@@ -55,6 +55,18 @@ fn recorded_times_must_list_exactly_the_graded_tests() {
 }
 
 #[test]
+fn page_must_name_only_existing_tests() {
+    let course = Fixture::new();
+    let page = "01-counter/APPENDIX.md";
+    course.write(page, "# Appendix\n\n`cargo test --test part_b_undo` runs\n`part_b_undo_is_exact`.\n");
+    course.course(&["check"]).expect(0, &["no problems found"]);
+
+    course.replace(page, "part_b_undo_is_exact", "part_b_undo_was_exact");
+    let finding = "APPENDIX.md:4\n  found     `part_b_undo_was_exact`; did you mean `part_b_undo_is_exact`?";
+    course.course(&["check"]).expect(1, &[finding, ": 1 problem\n"]);
+}
+
+#[test]
 fn docker_image_must_include_every_lab() {
     expect_findings(
         |course| course.write("docker/programs/src/main.rs", "programs! {\n}\n"),

@@ -2,7 +2,7 @@
 //! and still apply, and every task must have one. Also checks the correct variants and the equivalent mutants.
 
 use super::fix::RepairedPatch;
-use super::{Checked, Linter};
+use super::{Checked, Linter, test_names};
 use crate::teach::bugs::bug::{self, Bug};
 use crate::teach::bugs::variant::{self, Variant};
 use crate::teach::bugs::{patch, repair};
@@ -16,7 +16,6 @@ use course_run::lab::{Lab, Practical};
 use course_run::show;
 use course_run::workspace::Workspace;
 use simnet::lab::result::table;
-use simnet::nearest;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -202,11 +201,10 @@ fn check_bug(file: &mut Checked, lab: &Lab, bug: &Bug) {
         Some(practical) => (practical, "a test of the practical"),
         None => (lab, "a graded test of the lab"),
     };
-    let tests: Vec<String> = tested.graded().map(|test| test.name.clone()).collect();
+    let tests: Vec<&str> = tested.graded().map(|test| test.name.as_str()).collect();
     let caught_by = file.line(|line| line.starts_with("Caught-by:"));
-    for test in bug.caught_by.iter().filter(|test| !tests.contains(test)) {
-        let suggestion = nearest::hint(test, tests.iter().map(String::as_str));
-        file.at_line(caught_by, &format!("`{test}`{suggestion}"), expected, "correct the name");
+    for test in bug.caught_by.iter().filter(|test| !tests.contains(&test.as_str())) {
+        test_names::report_unknown(file, caught_by, test, &tests, expected);
     }
 
     let diff = file.line(|line| line.starts_with("diff --git"));

@@ -23,6 +23,7 @@ mod solution;
 mod sources;
 mod starter;
 mod student_pages;
+mod test_names;
 
 use crate::finding::Finding;
 use crate::teach::starter::manifest::line_of;
@@ -175,6 +176,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         figures::check(&mut linter, &lab);
         provided::check(&mut linter, &lab)?;
         graded::check(&mut linter, &lab)?;
+        test_names::check_pages(&mut linter, &lab);
         practical::check(&mut linter, &lab)?;
         solution::check(&mut linter, &lab.with_practical())?;
         hints::check(&mut linter, &lab.with_practical())?;

@@ -1,9 +1,10 @@
 //! Reads text files, whichever editor, spreadsheet or operating system saved them.
 //!
-//! UTF-8 and UTF-16 are accepted with or without a byte-order mark, as are LF, CRLF and CR line endings. If a
-//! file is not text, the error names its format. Blank lines and a missing final newline are left for the
-//! caller's parser to accept or reject.
+//! A byte-order mark selects UTF-8 or UTF-16, and a file without one must be UTF-8. Lines may end with LF, CRLF
+//! or CR. If a file is not text, the error names its format. Blank lines and a missing final newline are left for
+//! the caller's parser to accept or reject.
 
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -12,9 +13,8 @@ use std::string::FromUtf8Error;
 
 /// The maximum size of a file that [`read`] loads into memory, in bytes.
 pub const MAX_FILE_BYTES: u64 = 64 << 20;
-/// The number of bytes that are examined to detect a file's format. UTF-16 is also decoded in chunks of this
-/// size.
-const PROBE_BYTES: u64 = 4096;
+/// The number of bytes that are examined to detect a file's format.
+const PROBE_BYTES: usize = 4096;
 
 /// A file that could not be read as text.
 #[derive(Debug, thiserror::Error)]
@@ -99,65 +99,25 @@ pub fn open_records(path: impl AsRef<Path>) -> Result<Box<dyn BufRead>, TextErro
     Ok(Box::new(BufReader::new(LineLimit { from: open(path)?, line_bytes: 0 })))
 }
 
-/// Like [`open`], but decodes any reader.
+/// Like [`open`], but decodes any reader. It waits only for the first line, so the reader may be a pipe that stays
+/// open.
 ///
 /// # Errors
 /// Fails if reading fails, or if the first bytes are not text.
 pub fn decode<'a>(mut from: impl Read + 'a) -> Result<Box<dyn BufRead + 'a>, NotText> {
-    let mut probe = Vec::new();
-    from.by_ref().take(PROBE_BYTES).read_to_end(&mut probe)?;
-    decode_after(probe, from)
-}
-
-/// Returns the lines of standard input, decoded like a file and without their line endings.
-///
-/// Each line is returned as soon as it has arrived, so this also suits interactive programs. The iterator
-/// yields an error if reading fails or the input is not text.
-pub fn stdin_lines() -> impl Iterator<Item = io::Result<String>> {
-    lines_as_they_arrive(io::stdin())
-}
-
-/// Like [`decode`], but detects the encoding from the bytes that are available, because waiting for more
-/// could block.
-fn decode_available<'a>(mut from: impl Read + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
-    let mut probe = Vec::new();
-    let mut chunk = [0; PROBE_BYTES as usize];
-    // Only a byte-order mark or a first code unit that is incomplete needs a further read.
-    while matches!(probe[..], [] | [0xef | 0xfe | 0xff | 0] | [0xef, 0xbb] | [_, 0] | [_, 0, _]) {
-        match from.read(&mut chunk)? {
-            0 if probe.is_empty() => return Ok(Box::new(io::empty())),
-            0 => break,
-            length => probe.extend_from_slice(&chunk[..length]),
-        }
+    let mut probe = read_probe(&mut from)?;
+    if probe.is_empty() {
+        return Ok(Box::new(io::empty()));
     }
-    decode_after(probe, from).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
-}
+    let (encoding, bom_length) = encoding(&probe)?;
+    probe.drain(..bom_length);
 
-/// Returns the lines of `from`, or a single error if it is not text. Nothing is read until the first line is
-/// requested.
-fn lines_as_they_arrive<'a>(from: impl Read + 'a) -> impl Iterator<Item = io::Result<String>> + 'a {
-    std::iter::once_with(move || decode_available(from)).flat_map(|opened| {
-        let (text, error) = match opened {
-            Ok(text) => (Some(text), None),
-            Err(error) => (None, Some(Err(error))),
-        };
-        text.into_iter().flat_map(BufRead::lines).chain(error)
-    })
-}
-
-/// Decodes `probe`, which determines the encoding, followed by the rest of the input.
-fn decode_after<'a>(mut probe: Vec<u8>, from: impl Read + 'a) -> Result<Box<dyn BufRead + 'a>, NotText> {
-    let (utf16, bom_len) = encoding(&probe)?;
-    probe.drain(..bom_len);
-    let bytes = io::Cursor::new(probe).chain(from);
-    let mut text: Box<dyn BufRead + 'a> = match utf16 {
-        None => Box::new(BufReader::new(bytes)),
-        Some(unit) => Box::new(BufReader::new(Utf16 {
-            from: bytes,
-            unit,
-            undecoded: Vec::new(),
-            pending: VecDeque::new(),
-        })),
+    let bytes = BufReader::new(io::Cursor::new(probe).chain(from));
+    let mut text: Box<dyn BufRead + 'a> = if encoding == UTF_8 {
+        Box::new(bytes)
+    } else {
+        let state = DecoderState::Active(encoding.new_decoder_without_bom_handling());
+        Box::new(BufReader::new(Utf16 { from: bytes, state, pending: VecDeque::new() }))
     };
 
     let start = text.fill_buf()?;
@@ -170,6 +130,36 @@ fn decode_after<'a>(mut probe: Vec<u8>, from: impl Read + 'a) -> Result<Box<dyn 
     Ok(text)
 }
 
+/// Reads the first line, or [`PROBE_BYTES`] of it, and whatever has arrived together with it.
+fn read_probe(from: impl Read) -> io::Result<Vec<u8>> {
+    let mut from = BufReader::with_capacity(PROBE_BYTES, from);
+    let mut probe = Vec::new();
+    from.by_ref().take(PROBE_BYTES as u64).read_until(b'\n', &mut probe)?;
+    probe.extend_from_slice(from.buffer());
+    Ok(probe)
+}
+
+/// Returns the lines of standard input, decoded like a file and without their line endings.
+///
+/// Each line is returned as soon as it has arrived, so this also suits interactive programs. The iterator
+/// yields an error if reading fails or the input is not text.
+pub fn stdin_lines() -> impl Iterator<Item = io::Result<String>> {
+    lines_as_they_arrive(io::stdin())
+}
+
+/// Returns the lines of `from`, or a single error if it is not text. Nothing is read until the first line is
+/// requested.
+fn lines_as_they_arrive<'a>(from: impl Read + 'a) -> impl Iterator<Item = io::Result<String>> + 'a {
+    std::iter::once_with(move || decode(from)).flat_map(|opened| {
+        let (text, error) = match opened {
+            Ok(text) => (Some(text), None),
+            Err(NotText::Io(error)) => (None, Some(Err(error))),
+            Err(why) => (None, Some(Err(io::Error::new(io::ErrorKind::InvalidData, why)))),
+        };
+        text.into_iter().flat_map(BufRead::lines).chain(error)
+    })
+}
+
 impl From<FromUtf8Error> for NotText {
     fn from(error: FromUtf8Error) -> Self {
         let bytes = error.as_bytes();
@@ -179,25 +169,14 @@ impl From<FromUtf8Error> for NotText {
     }
 }
 
-/// Decodes a UTF-16 code unit in a particular byte order.
-type DecodeUnit = fn([u8; 2]) -> u16;
-
-/// Detects the encoding from the first bytes of a file. Returns the UTF-16 decoder, or `None` for UTF-8, and
-/// the length of the byte-order mark.
-fn encoding(probe: &[u8]) -> Result<(Option<DecodeUnit>, usize), NotText> {
-    let little: DecodeUnit = u16::from_le_bytes;
-    let big: DecodeUnit = u16::from_be_bytes;
-    match probe {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            return Err(NotText::Binary("encoded as UTF-32 (save it as UTF-8)"));
-        }
-        [0xef, 0xbb, 0xbf, ..] => return Ok((None, 3)),
-        [0xff, 0xfe, ..] => return Ok((Some(little), 2)),
-        [0xfe, 0xff, ..] => return Ok((Some(big), 2)),
-        // UTF-16 without a byte-order mark: in Latin text, every second byte is 0.
-        [1..=255, 0, 1..=255, 0, ..] => return Ok((Some(little), 0)),
-        [0, 1..=255, 0, 1..=255, ..] => return Ok((Some(big), 0)),
-        _ => {}
+/// Returns the encoding of a file that starts with `probe`, and the length of its byte-order mark.
+fn encoding(probe: &[u8]) -> Result<(&'static Encoding, usize), NotText> {
+    // The first of these marks begins with that of UTF-16.
+    if let [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] = probe {
+        return Err(NotText::Binary("encoded as UTF-32 (save it as UTF-8)"));
+    }
+    if let Some(marked) = Encoding::for_bom(probe) {
+        return Ok(marked);
     }
 
     if let Some((_, format, unpack)) = COMPRESSED_FORMATS.iter().find(|(start, ..)| probe.starts_with(start))
@@ -207,15 +186,15 @@ fn encoding(probe: &[u8]) -> Result<(Option<DecodeUnit>, usize), NotText> {
     if let Some((_, what)) = BINARY_FORMATS.iter().find(|(start, _)| probe.starts_with(start)) {
         return Err(NotText::Binary(what));
     }
-    if !probe.is_empty() && probe.iter().all(|byte| *byte == 0) {
+    if probe.iter().all(|byte| *byte == 0) {
         return Err(NotText::Binary("filled with zero bytes at the start (possibly after a crash)"));
     }
     // Treat the file as binary only if more than 25% of the examined bytes are zero. Fewer indicate a damaged
     // text file, which the caller's parser reports with a line number.
     if 4 * probe.iter().filter(|byte| **byte == 0).count() > probe.len() {
-        return Err(NotText::Binary("a binary file"));
+        return Err(NotText::Binary("a binary file (or UTF-16 without a byte-order mark)"));
     }
-    Ok((None, 0))
+    Ok((UTF_8, 0))
 }
 
 /// The magic bytes, name and decompression command of each known compression format.
@@ -237,41 +216,47 @@ const BINARY_FORMATS: [(&[u8], &str); 5] = [
     (b"PAR1", "a Parquet file"),
 ];
 
-/// A reader that converts UTF-16 to UTF-8. An unpaired surrogate, or a final odd byte, is an error.
+/// A reader that converts UTF-16 to UTF-8. It returns the text before an unpaired surrogate or a final odd byte,
+/// then an error, and then nothing more.
 struct Utf16<R> {
     from: R,
-    unit: DecodeUnit,
-    /// The bytes of an incomplete character at the end of the previous chunk.
-    undecoded: Vec<u8>,
+    state: DecoderState,
     /// Converted bytes that have not been returned yet.
     pending: VecDeque<u8>,
 }
 
-impl<R: Read> Read for Utf16<R> {
+enum DecoderState {
+    Active(Decoder),
+    /// The input is invalid after the pending bytes.
+    Malformed,
+    Ended,
+}
+
+impl<R: BufRead> Read for Utf16<R> {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         while self.pending.is_empty() {
-            let mut chunk = [0; PROBE_BYTES as usize];
-            let length = self.from.read(&mut chunk)?;
-            let mut bytes = std::mem::take(&mut self.undecoded);
-            bytes.extend_from_slice(&chunk[..length]);
-            if bytes.is_empty() {
-                return Ok(0);
-            }
-
-            if length > 0 {
-                let whole = bytes.len() / 2 * 2;
-                let last = bytes[..whole].last_chunk().map(|pair| (self.unit)(*pair));
-                let is_high_surrogate = last.is_some_and(|unit| (0xd800..0xdc00).contains(&unit));
-                self.undecoded = bytes.split_off(if is_high_surrogate { whole - 2 } else { whole });
-            }
-
-            let (pairs, odd_byte) = bytes.as_chunks();
-            let units: Vec<u16> = pairs.iter().map(|pair| (self.unit)(*pair)).collect();
-            let (Ok(text), []) = (String::from_utf16(&units), odd_byte) else {
-                let why = "it is not valid UTF-16; next: save the file as UTF-8";
-                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            let decoder = match &mut self.state {
+                DecoderState::Active(decoder) => decoder,
+                DecoderState::Malformed => {
+                    self.state = DecoderState::Ended;
+                    let why = "it is not valid UTF-16; next: save the file as UTF-8";
+                    return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+                }
+                DecoderState::Ended => return Ok(0),
             };
-            self.pending = text.into_bytes().into();
+
+            let bytes = self.from.fill_buf()?;
+            let is_last = bytes.is_empty();
+            let mut utf8 = [0; PROBE_BYTES];
+            let (result, read, written) =
+                decoder.decode_to_utf8_without_replacement(bytes, &mut utf8, is_last);
+            self.from.consume(read);
+            self.pending.extend(&utf8[..written]);
+            match result {
+                DecoderResult::Malformed(..) => self.state = DecoderState::Malformed,
+                DecoderResult::InputEmpty if is_last => self.state = DecoderState::Ended,
+                DecoderResult::InputEmpty | DecoderResult::OutputFull => {}
+            }
         }
         self.pending.read(to)
     }
@@ -340,8 +325,6 @@ mod tests {
             ("byte-order mark", with_bom.as_bytes().to_vec()),
             ("UTF-16, little-endian", utf16(&with_bom, u16::to_le_bytes)),
             ("UTF-16, big-endian", utf16(&with_bom, u16::to_be_bytes)),
-            ("UTF-16 without a byte-order mark", utf16(TEXT, u16::to_le_bytes)),
-            ("UTF-16 without a byte-order mark, big-endian", utf16(TEXT, u16::to_be_bytes)),
             ("Windows", TEXT.replace('\n', "\r\n").into_bytes()),
             ("old Macs", TEXT.replace('\n', "\r").into_bytes()),
             ("old Macs in UTF-16", utf16(&with_bom.replace('\n', "\r"), u16::to_be_bytes)),
@@ -387,6 +370,20 @@ mod tests {
     }
 
     #[test]
+    fn lines_before_invalid_utf16_are_returned() {
+        let unpaired_surrogate = vec![0x00, 0xd8];
+        let before = utf16("\u{feff}one\n", u16::to_le_bytes);
+        let after = utf16("two\n", u16::to_le_bytes);
+        let bytes = [before, unpaired_surrogate, after].concat();
+
+        let mut lines = lines_as_they_arrive(&bytes[..]);
+
+        assert_eq!(lines.next().unwrap().unwrap(), "one");
+        assert!(lines.next().unwrap().unwrap_err().to_string().contains("not valid UTF-16"));
+        assert!(lines.next().is_none());
+    }
+
+    #[test]
     fn surrogate_pairs_survive_chunk_boundaries() {
         // The leading "a" misaligns the surrogate pairs, so that they may straddle chunk boundaries.
         let text = format!("a{}", "𝄞".repeat(20_000));
@@ -404,6 +401,8 @@ mod tests {
             (b"PK\x03\x04\x14\0", "it is compressed (zip; "),
             (&[0; 64], "it is filled with zero bytes"),
             (b"\x10\0\0\0\x0c\0", "it is a binary file"),
+            (b"o\0n\0e\0", "UTF-16 without a byte-order mark"),
+            (b"\xff\xfeo\0n", "it is not valid UTF-16"),
             (b"\xff\xfe\0\0a\0\0\0", "it is encoded as UTF-32"),
             (b"one\ntw\xf6\n", "line 2 has the byte 0xf6, which is not UTF-8; next: save the file as UTF-8"),
         ] {
@@ -416,7 +415,7 @@ mod tests {
     fn a_crlf_split_by_format_detection_is_read_as_one_newline() {
         assert_eq!(read_bytes(b"one\rtwo\r").unwrap(), "one\ntwo\n");
         // The first `\r` is the last byte that format detection examines.
-        let long = format!("{}\r\ntwo\r\n", "x".repeat(PROBE_BYTES as usize - 1));
+        let long = format!("{}\r\ntwo\r\n", "x".repeat(PROBE_BYTES - 1));
         assert_eq!(read_bytes(long.as_bytes()).unwrap(), long.replace("\r\n", "\n"));
     }
 

@@ -1,6 +1,6 @@
 //! Helpers for reading users' files, printing to the terminal and formatting text.
 //!
-//! **Invariant:** a user's file may have a byte order mark or CRLF line endings, or be UTF-16.
+//! **Invariant:** a user's file may have CRLF line endings, and a byte-order mark for UTF-8 or UTF-16.
 //!
 //! | to | call |
 //! |---|---|

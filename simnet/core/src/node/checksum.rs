@@ -1,31 +1,10 @@
 //! CRC-32C (Castagnoli), the checksum of iSCSI, ext4 and SCTP. It detects every single-bit error and every
 //! burst error of up to 32 bits.
 
+use crc32c::crc32c_append;
+
 /// The generator polynomial, in bit-reversed form.
 const POLYNOMIAL: u32 = 0x82F6_3B78;
-
-/// Lookup tables for slicing-by-8: `TABLES[n][byte]` is the remainder of `byte` followed by `n` zero bytes.
-static TABLES: [[u32; 256]; 8] = tables();
-
-const fn tables() -> [[u32; 256]; 8] {
-    let mut tables = [[0; 256]; 8];
-    let mut byte = 0;
-    while byte < 256 {
-        let mut crc = byte as u32;
-        let mut index = 0;
-        while index < 8 {
-            let mut bit = 0;
-            while bit < 8 {
-                crc = times_x(crc);
-                bit += 1;
-            }
-            tables[index][byte] = crc;
-            index += 1;
-        }
-        byte += 1;
-    }
-    tables
-}
 
 const fn times_x(crc: u32) -> u32 {
     if crc & 1 == 1 { (crc >> 1) ^ POLYNOMIAL } else { crc >> 1 }
@@ -33,29 +12,7 @@ const fn times_x(crc: u32) -> u32 {
 
 /// Returns the checksum of the concatenation of `parts`.
 pub fn crc32c(parts: &[&[u8]]) -> u32 {
-    parts.iter().fold(0, |checksum, part| extend(checksum, part))
-}
-
-/// Given the `checksum` of some data, returns the checksum of that data followed by `bytes`.
-fn extend(checksum: u32, bytes: &[u8]) -> u32 {
-    let mut crc = !checksum;
-    let (chunks, rest) = bytes.as_chunks::<8>();
-    for chunk in chunks {
-        let low = crc ^ u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]);
-        let high = &chunk[4..];
-        crc = TABLES[7][(low & 0xFF) as usize]
-            ^ TABLES[6][(low >> 8 & 0xFF) as usize]
-            ^ TABLES[5][(low >> 16 & 0xFF) as usize]
-            ^ TABLES[4][(low >> 24) as usize]
-            ^ TABLES[3][high[0] as usize]
-            ^ TABLES[2][high[1] as usize]
-            ^ TABLES[1][high[2] as usize]
-            ^ TABLES[0][high[3] as usize];
-    }
-    for byte in rest {
-        crc = (crc >> 8) ^ TABLES[0][((crc ^ u32::from(*byte)) & 0xFF) as usize];
-    }
-    !crc
+    parts.iter().fold(0, |checksum, part| crc32c_append(checksum, part))
 }
 
 /// Multiplies two polynomials modulo [`POLYNOMIAL`]. The highest bit is the coefficient of x⁰.
@@ -90,7 +47,7 @@ const SQUARES: [u32; 64] = {
 ///
 /// A CRC is a polynomial remainder. The checksum of a range is therefore the difference between the checksums
 /// of two prefixes, after the shorter one is multiplied by the power of x that corresponds to the range's
-/// length.
+/// length. The crate's `crc32c_combine` does the same, but recomputes the powers in every call.
 #[derive(Debug)]
 pub struct RangeChecksums<'a> {
     bytes: &'a [u8],
@@ -112,9 +69,9 @@ impl<'a> RangeChecksums<'a> {
         while self.prefixes.len() <= whole_steps {
             let from = (self.prefixes.len() - 1) * STEP;
             let last = self.prefixes[self.prefixes.len() - 1];
-            self.prefixes.push(extend(last, &self.bytes[from..from + STEP]));
+            self.prefixes.push(crc32c_append(last, &self.bytes[from..from + STEP]));
         }
-        extend(self.prefixes[whole_steps], &self.bytes[whole_steps * STEP..end])
+        crc32c_append(self.prefixes[whole_steps], &self.bytes[whole_steps * STEP..end])
     }
 
     /// Given the `checksum` of some data, returns the checksum of that data followed by the range
@@ -122,7 +79,7 @@ impl<'a> RangeChecksums<'a> {
     pub fn extend_with_range(&mut self, checksum: u32, from: usize, end: usize) -> u32 {
         let length = end - from;
         if length <= STEP {
-            return extend(checksum, &self.bytes[from..end]);
+            return crc32c_append(checksum, &self.bytes[from..end]);
         }
 
         let mut difference = checksum ^ self.prefix_checksum(from);
@@ -146,6 +103,16 @@ mod tests {
         assert_eq!(crc32c(&[b"1234", b"", b"56789"]), 0xE306_9283);
         assert_eq!(crc32c(&[&[0; 32]]), 0x8A91_36AA);
         assert_eq!(crc32c(&[&[0xFF; 32]]), 0x62A8_AB43);
+    }
+
+    /// The processor's CRC instruction handles long inputs in blocks, and their unaligned ends separately.
+    #[test]
+    fn long_and_unaligned_inputs_have_known_checksums() {
+        let bytes: Vec<u8> = (0..100_000_u32).map(|index| (index % 251) as u8).collect();
+
+        assert_eq!(crc32c(&[&bytes]), 0x7247_F66B);
+        assert_eq!(crc32c(&[&bytes[..3], &bytes[3..]]), 0x7247_F66B);
+        assert_eq!(crc32c(&[&bytes[1..1_000]]), 0x206A_717F);
     }
 
     #[test]

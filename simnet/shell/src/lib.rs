@@ -9,8 +9,6 @@ pub mod handout;
 pub mod lab;
 #[cfg(feature = "local")]
 pub mod local;
-#[cfg(feature = "local")]
-mod open_files;
 #[cfg(feature = "lab")]
 #[doc(hidden)]
 pub mod test_kit;

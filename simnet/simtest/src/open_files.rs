@@ -1,7 +1,5 @@
 //! Makes room for the pipes of the nodes' programs. A terminal on macOS allows 256 open files, which suffices for only 35.
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-
 /// The descriptors that this process has for one running program: its three streams, its log and its guard.
 const FILES_PER_NODE: u64 = 7;
 
@@ -14,12 +12,8 @@ const AMPLE_FILES: u64 = 4_096;
 /// Raises the soft limit on open files. Fails if it is still too low for `nodes` programs, which must not be blamed
 /// for that.
 pub(crate) fn make_room_for(nodes: usize) -> Result<(), String> {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let mut limit = current.unwrap_or(u64::MAX);
-    let raised = maximum.unwrap_or(u64::MAX).min(AMPLE_FILES);
-    if limit < raised && setrlimit(Resource::Nofile, Rlimit { current: Some(raised), maximum }).is_ok() {
-        limit = raised;
-    }
+    let limit = rlimit::increase_nofile_limit(AMPLE_FILES)
+        .map_err(|error| format!("could not raise the limit on open files: {error}"))?;
 
     let needed = OTHER_FILES + FILES_PER_NODE * nodes as u64;
     if limit < needed {

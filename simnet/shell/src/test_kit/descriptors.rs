@@ -3,7 +3,7 @@
 //! A terminal on macOS allows a process 256 open files, and all tests of a file share one process. A test that cannot
 //! open a socket fails wherever it happens to be, for example with a timeout that names a rule of the lab.
 
-use crate::open_files;
+use crate::local::run::live_run::OPEN_FILES_LIMIT;
 use simnet_core::panics;
 use std::sync::Once;
 
@@ -12,7 +12,8 @@ const LIMIT_REACHED: &str = "Too many open files";
 
 /// Raises the limit on open files, for tests that run the nodes of a cluster in their own process.
 pub fn allow_many_open_files() {
-    open_files::raise_limit();
+    // If the limit stays too low, the explanation says so.
+    let _ = rlimit::increase_nofile_limit(OPEN_FILES_LIMIT);
     explain_lack_of_descriptors();
 }
 

@@ -84,6 +84,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+/// The limit on open files that a run asks for. The driver has several pipes per node, and a node has a connection to
+/// each of its peers, so the 256 files that a terminal on macOS allows are too few.
+pub(crate) const OPEN_FILES_LIMIT: u64 = 4_096;
+
 pub use crate::deprecated::local_live_run::*;
 
 /// The configuration of a live run. Network conditions that have no field here are those of the real network.
@@ -332,8 +336,8 @@ pub(crate) fn play_until_exit(
     watch: Watch<'_>,
     notes: &mut Notes,
 ) -> Result<Playback, LiveRunError> {
-    // The driver has several pipes per node, and a node has a connection to each of its peers.
-    crate::open_files::raise_limit();
+    // A small run also works with the old limit.
+    let _ = rlimit::increase_nofile_limit(OPEN_FILES_LIMIT);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(failed("could not start the tokio runtime"))?;
     // Install the handlers before anything is created, so that a signal always ends the run cleanly.

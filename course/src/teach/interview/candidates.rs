@@ -7,6 +7,7 @@ use crate::tree::Tree;
 use crate::workspace::Files;
 use crate::workspace::selection::Selection;
 use anyhow::{Result, anyhow};
+use encoding_rs::UTF_8;
 use simnet::random::Random;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +62,8 @@ fn analyze(files: &Files, given: &BTreeMap<String, String>) -> Result<OwnCode> {
     let mut texts = BTreeMap::new();
     for (path, bytes) in files {
         let Some(file) = path.strip_prefix("src/") else { continue };
-        let text = String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        let (text, _) = UTF_8.decode_with_bom_removal(bytes);
+        let text = text.replace("\r\n", "\n");
         if text.len() > MAX_FILE_BYTES || depth_bound(&text) > MAX_DEPTH {
             own.skipped.push(format!("{path} is too large or too deeply nested to ask about"));
         } else if syn::parse_str::<syn::File>(&text).is_ok() {

@@ -1,6 +1,7 @@
 //! Splits source files of any language into tokens, without their comments, string literals and layout.
 
 use crate::syntax::tokens::{self, Token};
+use encoding_rs::UTF_8;
 
 /// How a family of languages writes comments and strings.
 struct Language {
@@ -91,14 +92,9 @@ pub fn may_be_code(path: &str) -> bool {
 
 /// Decodes a source file. Returns `None` for a binary file, such as an executable.
 pub fn decode(bytes: &[u8]) -> Option<String> {
-    let from_bytes = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ if bytes.contains(&0) => return None,
-        _ => return Some(String::from_utf8_lossy(bytes).trim_start_matches('\u{feff}').to_owned()),
-    };
-    let units: Vec<u16> = bytes[2..].chunks_exact(2).map(|pair| from_bytes([pair[0], pair[1]])).collect();
-    Some(String::from_utf16_lossy(&units))
+    // Invalid bytes are replaced, because one of them must not hide a file from the comparison.
+    let (text, encoding, _) = UTF_8.decode(bytes);
+    if encoding == UTF_8 && bytes.contains(&0) { None } else { Some(text.into_owned()) }
 }
 
 /// Returns the words of the file at `path`, without the punctuation that formatters add and remove.

@@ -1,15 +1,10 @@
 //! Reads a file that a spreadsheet has saved in UTF-8, UTF-16 or Windows-1252.
 
 use anyhow::{Context, Result};
+use encoding_rs::WINDOWS_1252;
 use simnet::text::{self, MAX_FILE_BYTES, NotText, TextError, warn};
 use std::io::Read;
 use std::path::Path;
-
-/// The characters of the bytes 0x80 to 0x9f in Windows-1252. Each other byte is its own code point, as in Latin-1.
-const WINDOWS_1252: [char; 32] = [
-    '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}', '\u{90}',
-    '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
-];
 
 /// Like [`text::read`], but takes a file that is not Unicode for Windows-1252. It reads only once, so `path` may be a pipe.
 pub fn read_text(path: &Path) -> Result<String> {
@@ -29,16 +24,10 @@ pub fn read_text(path: &Path) -> Result<String> {
             "warning: {} is not UTF-8, so it was read as Latin-1 (Windows-1252)",
             path.display()
         ));
-        error.as_bytes().iter().copied().map(from_windows_1252).collect()
+        let (text, _) = WINDOWS_1252.decode_without_bom_handling(error.as_bytes());
+        text.into_owned()
     });
     Ok(text.replace("\r\n", "\n"))
-}
-
-fn from_windows_1252(byte: u8) -> char {
-    match byte {
-        0x80..=0x9f => WINDOWS_1252[usize::from(byte - 0x80)],
-        _ => char::from(byte),
-    }
 }
 
 #[cfg(test)]

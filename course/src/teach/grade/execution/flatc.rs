@@ -9,7 +9,6 @@ use crate::tree::{self, File, Tree};
 use anyhow::{Context, Result, ensure};
 use course_run::lab::Lab;
 use std::collections::BTreeSet;
-use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -76,9 +75,7 @@ impl Flatc {
         if !is_needed(lab) {
             return Ok(None);
         }
-        let path = env::var_os("PATH").unwrap_or_default();
-        let mut candidates = env::split_paths(&path).map(|directory| directory.join(NAME));
-        let program = candidates.find(|path| is_executable(path)).context("flatc is not on the PATH")?;
+        let program = which::which(NAME).ok().context("flatc is not on the PATH")?;
         Self::read(&program.canonicalize()?).map(Some)
     }
 
@@ -118,10 +115,6 @@ impl Flatc {
             ("LD_LIBRARY_PATH".to_owned(), format!("{BUILT}/{DIR}/lib")),
         ]
     }
-}
-
-fn is_executable(path: &Path) -> bool {
-    path.is_file() && tree::mode(path).is_ok_and(|mode| mode & 0o111 != 0)
 }
 
 fn file_name(path: &Path) -> String {

@@ -1,79 +1,32 @@
 //! The lab's [`Setup`]: cluster parameters, workloads, storms and the liveness goal. Provided code.
 
-use crate::client::{Client, MAX_PROMOTION_RETRIES, Task};
+mod roles;
+mod storms;
+mod workload;
+
+pub use roles::Roles;
+pub use storms::{
+    run, silent_storm, storm, storm_of, storm_on_emptied_disks, storm_on_leases, storm_on_membership,
+};
+
+use crate::client::{Client, MAX_PROMOTION_RETRIES};
 use crate::config::Config;
-use crate::member::{MAX_COMMAND_BYTES, Member, Pace};
-use crate::message::{Ask, Change, Message};
+use crate::member::{MAX_COMMAND_BYTES, Member};
 use crate::nemesis;
 use crate::node::{Node, Output};
 use crate::reads::Reading;
 use crate::rules::{self, EQUAL, GOAL, LED, Rules};
-use crate::sessions::Serial;
-use crate::store::{Command, Expected, Op, Store};
-use serde::{Deserialize, Serialize};
+use crate::store::Store;
 use serde_json::{Map, Value, json};
-use simnet::campaign::{Campaign, Report};
 use simnet::checked::{Duplicates, Question};
-use simnet::delay::{Delay, Micros};
+use simnet::delay::Micros;
 use simnet::fault::{Late, Scheduled};
-use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, in_range};
+use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::random::Purpose;
-use simnet::swarm::{NetworkConditions, Storm};
-use simnet::text::plural;
-use simnet::{Cluster, DiskOutcome, Fault, Judgement, NodeId, Random, RandomSource, Sim, Swarm, Trial};
-use std::fmt;
+use simnet::swarm::Storm;
+use simnet::{Cluster, DiskOutcome, Fault, Judgement, NodeId, Random, RandomSource, Sim, Swarm};
 use std::time::Duration;
-
-/// The parameters of a run: the `[roles]` table of an experiment file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Roles {
-    /// The number of initial members, named `m1`, `m2`, and so on.
-    pub members: u32,
-    /// The number of nodes that can join later. Their names continue after the members'.
-    pub spares: u32,
-    /// The number of clients, named `c1`, `c2`, and so on.
-    pub clients: u32,
-    /// How many requests each client sends.
-    pub requests: u32,
-    /// How many distinct keys the clients use.
-    pub keys: u32,
-    /// The minimum size of a value, in bytes.
-    pub value: u32,
-    /// Whether each client, after its other requests, transfers leadership to each member in turn and reads
-    /// all keys from it.
-    pub tour: bool,
-    /// A client's pause between a reply and its next request.
-    pub every: Micros,
-    /// How many membership changes and leadership transfers are requested by `o1`, an extra client that plays
-    /// the cluster's operator.
-    pub changes: u32,
-    /// The seed for the workload of the clients and the operator.
-    pub work: u64,
-    /// The minimum election timeout. Each actual timeout is random, up to twice this long.
-    pub election: Micros,
-    /// The heartbeat interval, or 0 for half of `election`.
-    pub heartbeat: Micros,
-    /// The maximum number of entries in one AppendEntries. With 0, every entry is treated like one that exceeds
-    /// the byte limit of a batch: it is sent alone, and heartbeats do not repeat it.
-    pub batch: u32,
-    /// The maximum size of a message in bytes, or 0 for the transport's limit. It also limits batches,
-    /// snapshot chunks and commands.
-    pub longest: u32,
-    /// How many committed entries compaction keeps. A snapshot is taken when the log has twice as many.
-    pub keep: u64,
-    /// The size of a snapshot chunk, in bytes.
-    pub part: u32,
-    /// How reads are served: `log`, `index` (ReadIndex) or `lease`.
-    pub reading: Reading,
-    /// Whether a member that starts with an empty disk asks the other nodes if they have data before it
-    /// votes. This keeps a member that has lost its disk from voting as if it were new.
-    pub asks: bool,
-    /// Whether members keep their term and vote only in memory (`save_vote` does nothing). No member may
-    /// crash in such a run.
-    pub volatile: bool,
-}
 
 /// The shortest election timeout for which invariant 9 (a leader is elected within 10 timeouts) is checked.
 /// The invariant assumes that a message takes at most 1/8 of a timeout, and in the fault-free phase it takes
@@ -86,285 +39,6 @@ const MAX_STORM_EVENTS: u64 = 400_000;
 
 /// An upper bound on the size of a message apart from its entries or snapshot chunk.
 const MESSAGE_OVERHEAD_BYTES: u32 = 100;
-
-impl Default for Roles {
-    /// Five members and three clients.
-    fn default() -> Self {
-        let pace = Pace::default();
-        Roles {
-            members: 5,
-            spares: 0,
-            clients: 3,
-            requests: 5,
-            keys: 2,
-            value: 0,
-            tour: false,
-            every: Micros(20_000),
-            changes: 0,
-            work: 1,
-            election: pace.election.into(),
-            heartbeat: pace.heartbeat.into(),
-            batch: pace.batch as u32,
-            longest: 0,
-            keep: pace.keep,
-            part: pace.part as u32,
-            reading: pace.reading,
-            asks: false,
-            volatile: false,
-        }
-    }
-}
-
-impl fmt::Display for Roles {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Roles { members, spares, clients, requests, changes, .. } = *self;
-        write!(f, "{}", plural(members, "member"))?;
-        match clients {
-            0 => write!(f, " without clients")?,
-            _ => write!(f, ", {} with {} each", plural(clients, "client"), plural(requests, "request"))?,
-        }
-        if changes > 0 {
-            write!(
-                f,
-                "; {} of membership or leader, {}",
-                plural(changes, "change"),
-                plural(spares, "spare node")
-            )?;
-        }
-        Ok(())
-    }
-}
-
-impl Roles {
-    /// Returns the ids of the initial members and the spare nodes.
-    pub fn members(&self) -> impl Iterator<Item = NodeId> + use<> {
-        (0..self.members + self.spares).map(NodeId)
-    }
-
-    /// Returns the ids of the clients, excluding the operator (the client that requests membership changes).
-    pub fn clients(&self) -> impl Iterator<Item = NodeId> + use<> {
-        let first = self.members + self.spares;
-        (first..first + self.clients).map(NodeId)
-    }
-
-    /// Returns the number of tasks per client.
-    fn tasks(&self) -> u32 {
-        // A tour has, for each member, one leadership transfer and one read of each key.
-        let tour = if self.tour { self.members * (1 + self.keys) } else { 0 };
-        self.requests + tour
-    }
-
-    /// Returns `bytes`, or less if a message with that much content would exceed `longest`.
-    fn fit_in_message(&self, bytes: usize) -> usize {
-        match self.longest {
-            0 => bytes,
-            longest => bytes.min((longest - MESSAGE_OVERHEAD_BYTES) as usize),
-        }
-    }
-
-    /// Returns whether every member is running and has a log entry.
-    fn all_have_data(&self, sim: &Sim<Node<Store>>) -> bool {
-        self.members().all(|node| member(sim, node).is_some_and(|member| member.log.last().index > 0))
-    }
-
-    /// Returns whether `client` has a reply to each of its tasks, or has crashed.
-    fn is_client_done(&self, client: NodeId, progress: &Progress<'_, Node<Store>>) -> bool {
-        let has_crashed = !progress.is_up(client) && progress.count_of(client) > 0;
-        if has_crashed {
-            return true;
-        }
-        let is_operator = client.0 == self.members + self.spares + self.clients;
-        let tasks = if is_operator { self.changes } else { self.tasks() };
-        progress.count_since_start(client, |output| matches!(output, Output::Answered(_))) >= tasks as usize
-    }
-
-    /// Returns the members' settings.
-    pub fn pace(&self) -> Pace {
-        let pace = Pace::default();
-        Pace {
-            listed_nodes: None,
-            election: self.election.into(),
-            heartbeat: if self.heartbeat.0 == 0 { Micros(self.election.0 / 2) } else { self.heartbeat }
-                .into(),
-            batch: self.batch.max(1) as usize,
-            bytes: if self.batch == 0 { 1 } else { self.fit_in_message(pace.bytes) },
-            command: self.fit_in_message(pace.command),
-            keep: self.keep,
-            part: self.fit_in_message(self.part as usize),
-            reading: self.reading,
-        }
-    }
-
-    /// Generates the workload of the client with this number. Written values are unique, so that each read
-    /// identifies the write that it observed.
-    fn requests_of(&self, client: u32) -> Vec<Task<Store>> {
-        let mut random = Random::new(self.work ^ u64::from(client) << 32, Purpose::Workload);
-        let mut written: Vec<Option<String>> = vec![None; self.keys as usize];
-        let mut tasks = Vec::new();
-        for number in 1..=self.requests {
-            let key_index = random.below(self.keys.into()) as usize;
-            let key = format!("k{}", key_index + 1);
-            let label = format!("c{client}.{number}");
-            let padding = (self.value as usize).saturating_sub(label.len());
-            let value = label + &".".repeat(padding);
-            let op = match random.below(5) {
-                0 | 1 => Op::Get { key },
-                2 | 3 => {
-                    written[key_index] = Some(value.clone());
-                    Op::Put { key, value, lease: None }
-                }
-                _ => {
-                    let expected = match written[key_index].replace(value.clone()) {
-                        Some(previous) => Expected::Value(previous),
-                        None => Expected::Absent,
-                    };
-                    Op::Cas { key, expected, value, lease: None }
-                }
-            };
-            tasks.push(Task::Do(Command::new(op)));
-        }
-
-        if self.tour {
-            for member in 0..self.members {
-                tasks.push(Task::Lead(NodeId(member)));
-                for key in 1..=self.keys {
-                    tasks.push(Task::Do(Command::new(Op::Get { key: format!("k{key}") })));
-                }
-            }
-        }
-        tasks
-    }
-
-    /// Generates the operator's workload: random additions, promotions, removals and leadership transfers.
-    fn changes(&self) -> Vec<Task<Store>> {
-        let mut random = Random::new(self.work, Purpose::Swarm);
-        let mut tasks = Vec::new();
-        while tasks.len() < self.changes as usize {
-            let node = NodeId(random.below((self.members + self.spares).into()) as u32);
-            match random.below(4) {
-                0 => tasks.push(Task::Transfer(node)),
-                1 => tasks.push(Task::Change(Change::Remove(node))),
-                _ => {
-                    tasks.push(Task::Change(Change::Learn(node)));
-                    tasks.push(Task::Change(Change::Promote(node)));
-                }
-            }
-        }
-        tasks.truncate(self.changes as usize);
-        tasks
-    }
-}
-
-/// Runs a storm (a simulation with random faults) for the trial's seed, followed by a fault-free phase in
-/// which every request must be answered.
-pub fn storm(trial: &Trial) -> Sim<Node<Store>> {
-    TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial)
-}
-
-/// Runs a simulation of the cluster `roles` with random faults of the kinds that `swarm` allows, followed by
-/// a fault-free phase.
-pub fn storm_of(swarm: &Swarm, roles: Roles, trial: &Trial) -> Sim<Node<Store>> {
-    let random = &mut Random::new(trial.seed, Purpose::Swarm);
-    let length = Duration::from_millis(*random.pick(&[200, 500, 1_000]));
-    TestCase::in_a_storm_of(swarm, roles, length, random).check_safety_and_liveness(trial)
-}
-
-/// Runs a [silent storm](TestCase::check_convergence) on the cluster `roles` with 2 to 5 members, after which
-/// their logs must become identical.
-pub fn silent_storm(roles: Roles, trial: &Trial) -> Sim<Node<Store>> {
-    let random = &mut Random::new(trial.seed, Purpose::Swarm);
-    let roles = Roles { members: *random.pick(&[2, 3, 3, 3, 4, 5]), ..roles };
-    let length = Duration::from_millis(*random.pick(&[500, 1_000]));
-    let case = TestCase::in_a_storm(roles, length, random);
-    case.check_convergence(case.begin(trial).with_event_limit(MAX_STORM_EVENTS))
-}
-
-/// Runs a storm with 4 to 15 membership changes or leadership transfers, and frequent snapshots.
-pub fn storm_on_membership(trial: &Trial) -> Sim<Node<Store>> {
-    let random = &mut Random::new(trial.seed, Purpose::Workload);
-    let changes = random.between(4..16) as u32;
-    let keep = *random.pick(&[1, 1, 3, 10]);
-    let roles = Roles { changes, keep, spares: 2, ..Roles::draw(random) };
-    storm_of(&roles.swarm(), roles, trial)
-}
-
-/// Runs a storm in which a minority of the members repeatedly loses its disk and rejoins.
-///
-/// Faults start only once every member has data, because until then a wiped disk is indistinguishable from a
-/// new one.
-pub fn storm_on_emptied_disks(trial: &Trial) -> Sim<Node<Store>> {
-    let random = &mut Random::new(trial.seed, Purpose::Swarm);
-    let roles = Roles {
-        requests: 40,
-        every: Micros(20_000),
-        changes: 0,
-        spares: 0,
-        tour: false,
-        election: Micros(150_000),
-        heartbeat: Micros(40_000),
-        asks: true,
-        ..Roles::draw(random)
-    };
-    let all = roles.swarm();
-    let emptied = (roles.members as usize - 1) / 2;
-    let swarm =
-        Swarm { forgetful: all.crashing.iter().take(emptied).cloned().collect(), most_lost: 0, ..all };
-    let length = Duration::from_millis(*random.pick(&[300, 1_000, 3_000]));
-    let mut test_case = TestCase::in_a_storm_of(&swarm, roles, length, random);
-    let postponed = std::mem::take(&mut test_case.storm.plan);
-    let mut sim = test_case.begin(trial);
-
-    // Inject the faults only once every member has a log entry. Under some network conditions no leader lasts
-    // long enough for that, and the faults are skipped.
-    if sim.run_until(Duration::from_secs(20), |sim| test_case.setup.all_have_data(sim)) {
-        for scheduled in postponed.faults {
-            let at = Micros(sim.now().as_micros() + scheduled.at.0);
-            sim.schedule(Scheduled { at, ..scheduled });
-        }
-        sim.run_for(length);
-        let nodes: Vec<NodeId> = sim.nodes().collect();
-        sim.stop_faults(&nodes, NetworkConditions::default().hub());
-        sim.must_reach(GOAL, test_case.setup.patience(), test_case.when_done());
-    }
-    test_case.judge(&mut sim);
-    sim
-}
-
-/// Runs a test case that partitions five successive leaders, each together with a client that reads every
-/// millisecond. Clocks drift by ±5%, the most that leases tolerate.
-pub fn storm_on_leases(trial: &Trial) -> Sim<Node<Store>> {
-    let random = &mut Random::new(trial.seed, Purpose::Swarm);
-    let members = *random.pick(&[3, 5]);
-    let roles = Roles { members, requests: 0, reading: Reading::Lease, ..Roles::default() };
-    let timeout = Duration::from(roles.election);
-    let reader = NodeId(members);
-    let mut test_case = TestCase::fault_free(roles);
-    test_case.storm.weather.delay = Delay::Uniform { min_us: 100, max_us: 1_000 };
-    for member in 1..=members {
-        let drift_ppm = *random.pick(&[-50_000, 50_000]);
-        let fault = Fault::Clock { node: format!("m{member}").into(), ahead_us: 0, drift_ppm };
-        test_case.storm.plan = test_case.storm.plan.at(Duration::ZERO, fault);
-    }
-
-    let mut sim = test_case.begin(trial);
-    let mut tag = 0;
-    for _ in 0..5 {
-        sim.must_reach(LED, 10 * timeout, |sim| leader(sim).is_some());
-        sim.run_for(timeout);
-        let Some(leader) = leader(&sim) else { continue };
-        let partition = sim.begin(nemesis::cut_off(&sim, &mut |node| [leader, reader].contains(&node)));
-        let until = sim.now() + 3 * timeout / 2;
-        while sim.now() < until && sim.violation().is_none() {
-            tag += 1;
-            let command = Command::new(Op::Get { key: "k1".to_string() });
-            let ask = Ask::Do { serial: Serial { session: 0, number: 0 }, command };
-            sim.inject(reader, leader, Message::Request { tag, ask });
-            sim.run_for(Duration::from_millis(1));
-        }
-        sim.end(partition);
-    }
-    sim
-}
 
 /// Returns the member on `node`, or `None` if the node is down or is a client.
 pub(crate) fn member(sim: &Sim<Node<Store>>, node: NodeId) -> Option<&Member<Store>> {
@@ -391,12 +65,6 @@ fn has_converged(sim: &Sim<Node<Store>>, leader: NodeId) -> bool {
     let Some(leading) = member(sim, leader) else { return false };
     let mut others = leading.log.config().others(leader).filter_map(|node| member(sim, node));
     others.all(|other| other.log.last() == leading.log.last() && other.commit == leading.commit)
-}
-
-/// Runs a campaign (one test over many seeds). This non-generic wrapper lets all tests share one compiled
-/// copy of the simulation.
-pub fn run(campaign: &Campaign<'_>, trial: &(dyn Fn(&Trial) -> Sim<Node<Store>> + Sync)) -> Report {
-    campaign.run(trial)
 }
 
 impl Setup for Roles {

@@ -1,6 +1,6 @@
 //! Plans the faults of a live run, and begins and ends each of them.
 
-use super::Driver;
+use super::{Description, Driver};
 use crate::local::record::merge::event;
 use crate::local::run::actions::{Action, ActionKind, actions_of, links_of, rules_of, sort};
 use crate::local::run::injection::Injection;

@@ -206,21 +206,29 @@ impl<'a> Score<'a> {
         page + &self.discarded
     }
 
-    /// Formats the points of each test and their sum.
+    /// Formats the points of each test, of each part if there are several, and their sum.
     fn table(&self) -> String {
         let mut table = table::with_header(&["part", "test", ">points", ""]);
         let mut earned = 0;
-        for (part, test) in self.lab.tests() {
-            let status = self.status(test);
-            let points = if status.earns_points() { test.points } else { 0 };
-            earned += points;
-            let starts_part = part.tests[0].name == test.name;
-            table.add_row([
-                if starts_part { part_cell(part) } else { String::new() },
-                table_cell(test),
-                if self.is_excused(test) { "-".to_owned() } else { format!("{points}/{}", test.points) },
-                status.label().to_owned(),
-            ]);
+        for part in &self.lab.sheet.parts {
+            let mut subtotal = 0;
+            for (index, test) in part.tests.iter().enumerate() {
+                let status = self.status(test);
+                let points = if status.earns_points() { test.points } else { 0 };
+                subtotal += points;
+                table.add_row([
+                    if index == 0 { part_cell(part) } else { String::new() },
+                    table_cell(test),
+                    if self.is_excused(test) { "-".to_owned() } else { format!("{points}/{}", test.points) },
+                    status.label().to_owned(),
+                ]);
+            }
+
+            earned += subtotal;
+            if self.lab.sheet.parts.len() > 1 {
+                let points = format!("{subtotal}/{}", part.points());
+                table.add_row([String::new(), format!("Subtotal of {}", part.name()), points, String::new()]);
+            }
         }
 
         let total =

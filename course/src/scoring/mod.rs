@@ -17,6 +17,6 @@ pub mod own_files;
 pub mod partial_build;
 mod process;
 pub mod results;
-mod stub_function;
+pub mod stub_function;
 pub mod times;
 pub mod unsafe_code;

@@ -3,7 +3,7 @@
 use crate::syntax::functions;
 
 /// The body that replaces the original one.
-const STUB_BODY: &str = "todo!(\"this function does not compile\")";
+pub const STUB_BODY: &str = "todo!(\"this function does not compile\")";
 
 /// Replaces the body of the innermost function that contains `line`, and returns the new text and the
 /// function's name.

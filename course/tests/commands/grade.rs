@@ -3,6 +3,7 @@
 
 #![cfg(target_os = "linux")]
 
+mod class_page;
 mod faults;
 mod later_uploads;
 mod limits;

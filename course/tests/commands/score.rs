@@ -22,6 +22,12 @@ fn score(course: &Fixture, flags: &[&str], arguments: &[&str]) -> CommandOutput 
     fixture::output_of(score.args(arguments).stdin(File::open(course.path("output.txt")).unwrap()))
 }
 
+/// Returns the part and the points in each row with a subtotal.
+fn subtotals(output: &CommandOutput) -> Vec<String> {
+    let rows = output.stdout.lines().filter_map(|line| line.trim_start().strip_prefix("Subtotal of "));
+    rows.map(|row| row.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
+}
+
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn plain_cargo_test_gets_the_same_points_and_tests_that_did_not_run_fail() {
@@ -33,7 +39,9 @@ fn plain_cargo_test_gets_the_same_points_and_tests_that_did_not_run_fail() {
     course.course(&["test", "1"]).expect(1, &["4/6"]);
     let complete = score(&course, &["--no-fail-fast"], &["1"]);
     assert!(!complete.expect(1, &["4/6", "FAIL"]).stdout.contains("not run"), "{}", complete.stdout);
-    score(&course, &["--no-fail-fast"], &["1:b-b"]).expect(0, &["Part B", "3/3"]);
+    assert_eq!(subtotals(&complete), ["Part A 1/3", "Part B 3/3"]);
+    let one_part = score(&course, &["--no-fail-fast"], &["1:b-b"]);
+    assert!(subtotals(one_part.expect(0, &["Part B", "3/3"])).is_empty(), "{}", one_part.stdout);
     score(&course, &[], &["1"])
         .expect(1, &["1/6", "1 test did not run, and counted as failed", "without --no-fail-fast"])
         .expect_narrow();

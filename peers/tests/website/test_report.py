@@ -1,4 +1,4 @@
-"""Tests a student's grading report. `grade --manual` writes it from a stored result, without a build."""
+"""Tests a student's report and the page about the class. `grade --manual` writes them from stored results."""
 
 import json
 from itertools import cycle
@@ -11,10 +11,12 @@ from playwright.sync_api import expect
 # This lab has a design rubric, so its report has every section.
 LAB = "13-multipaxos"
 WIDE_OUTPUT = "a line that is wider than any window " * 10
+CLASS_SIZE = 120
+RULE = "(1) <b>no</b> two values are chosen"
 
 
-def write_report() -> Path:
-    """Returns a report with every verdict, a design document and manual points."""
+def write_results(students: list[str]) -> Path:
+    """Returns results in which each student has every verdict, a design document and manual points."""
     manifest = tomllib.loads((ROOT / LAB / "lab.toml").read_text(encoding="utf-8"))
     verdicts = cycle(["passed", "failed", "unwritten", "stopped", "not_run"])
     result = {"points": 0, "said": "", "text": WIDE_OUTPUT, "millis": 1, "cpu_millis": 1}
@@ -23,8 +25,9 @@ def write_report() -> Path:
         for test in part["test"]:
             listed = {"test": test["name"], "proves": test["proves"], "possible": test["points"]}
             tests.append({**listed, **result, "part": part["id"], "verdict": next(verdicts)})
+    first_failed = next(test for test in tests if test["verdict"] == "failed")
+    first_failed["text"] = f"rule broken: {RULE}\n{WIDE_OUTPUT}"
     marks = {
-        "student": "anna",
         "lab": LAB,
         "points": 0,
         "possible": sum(test["possible"] for test in tests),
@@ -38,22 +41,25 @@ def write_report() -> Path:
     }
 
     results = temporary_directory()
-    student = results / "students/anna"
-    student.mkdir(parents=True)
-    (student / "marks.json").write_text(json.dumps(marks), encoding="utf-8")
+    for name in students:
+        student = results / "students" / name
+        student.mkdir(parents=True)
+        (student / "marks.json").write_text(json.dumps({**marks, "student": name}), encoding="utf-8")
     manual = temporary_directory() / "manual.csv"
-    manual.write_text("student,design/4,comment\nanna,3,Good\n", encoding="utf-8")
+    rows = "".join(f"{name},3,Good\n" for name in students)
+    manual.write_text(f"student,design/4,comment\n{rows}", encoding="utf-8")
     course("grade", "--manual", manual, "--out", results)
-    return student / "index.html"
+    return results
 
 
 class Report(PageTest):
     def setUp(self) -> None:
         super().setUp()
-        self.open(write_report())
+        self.open(write_results(["anna"]) / "students/anna/index.html")
 
     def test_is_accessible(self) -> None:
-        expect(self.page.locator("h2")).to_have_text(["Points", "Design", "Tests"])
+        headings = ["Failures by cause", "Remarks", "Points", "Design", "Tests"]
+        expect(self.page.locator("h2")).to_have_text(headings)
         self.assert_accessible()
 
     def test_the_keyboard_reaches_and_scrolls_a_failure(self) -> None:
@@ -64,3 +70,32 @@ class Report(PageTest):
 
         self.assert_focus("pre")
         self.assert_scrolls_by_key()
+
+
+class ClassPage(PageTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.open(write_results([f"anna #{number:03}" for number in range(CLASS_SIZE)]) / "class.html")
+
+    def test_is_accessible_with_closed_and_open_rows(self) -> None:
+        self.assert_accessible()
+
+        self.page.locator("summary").first.click()
+
+        self.assert_accessible()
+
+    def test_names_show_only_in_an_opened_row(self) -> None:
+        expect(self.page.locator("summary").first).to_contain_text(f"{CLASS_SIZE} students: {RULE}")
+        self.assertNotIn("anna", self.page.inner_text("body"))
+
+        self.tab_to("summary")
+        self.press("Enter")
+
+        expect(self.page.locator("a:visible")).to_have_count(CLASS_SIZE)
+
+    def test_a_name_links_to_its_report(self) -> None:
+        self.page.locator("summary").first.click()
+
+        self.page.locator("a").first.click()
+
+        expect(self.page.locator("p > b").first).to_have_text("anna #000")

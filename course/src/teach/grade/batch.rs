@@ -10,7 +10,7 @@ use super::reuse::{self, doubt_digest};
 use super::scores::not_graded::NotGraded;
 use super::scores::score::SubmissionScore;
 use super::scores::standard::Standard;
-use super::scores::{timestamp, unscored};
+use super::scores::{regrade, timestamp, unscored};
 use super::submission::submissions::{self, Submission};
 use crate::teach::grade::class_files;
 use crate::tree::Tree;
@@ -92,14 +92,11 @@ impl Batch<'_> {
                         score.possible,
                         limits::format_duration(Duration::from_millis(score.millis)),
                     ));
-                    // An interrupted run would not reach the warnings at its end.
                     if let Some(earlier) = earlier
-                        && earlier.points > score.points
+                        && !cached
+                        && earlier.lab == score.lab
                     {
-                        warn(format_args!(
-                            "warning: {} had {} points before",
-                            upload.student, earlier.points
-                        ));
+                        report_regrade(&upload.student, &earlier, &score);
                     }
                     book.insert(score);
                 }
@@ -186,5 +183,15 @@ impl Batch<'_> {
         doubt.digest == doubt_digest(submission)
             || doubt.digest
                 == doubt_digest(&submissions::read_without_inner_archives(upload, self.selection, self.given))
+    }
+}
+
+/// Prints what has changed between the `old` and the `new` result of `student`.
+fn report_regrade(student: &str, old: &SubmissionScore, new: &SubmissionScore) {
+    let changes = regrade::changes(old, new).join(&format!("\n{:15}", ""));
+    warn(format_args!("{:>12} {student}: {changes}", "Regraded"));
+    // An interrupted run would not reach the warnings at its end.
+    if old.points > new.points {
+        warn(format_args!("warning: {student} had {} points before", old.points));
     }
 }

@@ -41,6 +41,7 @@ use anyhow::{Context, Result, bail};
 use args::Args;
 use arrival::Arrival;
 use batch::Batch;
+use class_files::page::ClassPage;
 use course_run::lab::{self, Lab, Practical};
 use course_run::limits::{self, Clock};
 use course_run::workspace::{Workspace, files};
@@ -421,18 +422,23 @@ fn open_gradebook<'a>(
     Ok(book)
 }
 
-/// Completes the students' reports, prints the warnings, the table and `summary`, and returns the exit status.
+/// Completes the students' reports and the page about the class. Prints the warnings, the tables and `summary`, and
+/// returns the exit status.
 fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     let rows = book.rows();
     class_files::reports(out, book, &rows)?;
     let feedback = book.feedback(&rows);
     let archives = results::reports_archive::write(out, book.selection, &feedback.reports)?;
+    let page = ClassPage::new(book, &rows)?;
+    let page_path = out.join(results::CLASS_PAGE);
+    files::write(&page_path, page.html())?;
 
     for warning in book.warnings(&rows)?.into_iter().chain(gradebook::warnings::about_feedback(&feedback)) {
         warn(format_args!("warning: {warning}"));
     }
     let table = class_files::table::text(&book.selection.lab, &rows.iter().collect::<Vec<_>>());
-    show::out(&format!("{table}\n{summary}\nresults: {}\n{archives}", out.display()));
+    show::out(&format!("{table}\n{}", page.first_rows()));
+    show::out(&format!("{summary}\nresults: {}\nclass: {}\n{archives}", out.display(), page_path.display()));
 
     let errors = gradebook::warnings::missing_scores(&rows);
     for error in &errors {

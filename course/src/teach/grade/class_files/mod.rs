@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! RESULTS/table.txt        the summary table that `grade` prints
+//! RESULTS/class.html       what the class got wrong, and the distribution of points
 //! RESULTS/grades.csv       one row per student
 //! RESULTS/canvas.csv       for import into Canvas, if any student has a Canvas ID
 //! RESULTS/moodle.csv       for import into Moodle, if any student has a Moodle ID
@@ -13,13 +14,14 @@
 //! ```
 
 pub(crate) mod csv;
+pub(crate) mod page;
 pub(crate) mod platforms;
 pub(crate) mod table;
 
 use crate::teach::grade::gradebook::{Gradebook, history};
 use crate::teach::grade::results::{
-    directory_name, json_or_remove, junit, pretty_json, remove_reports, report, reports_archive, student,
-    student_dir,
+    CLASS_PAGE, directory_name, json_or_remove, junit, pretty_json, remove, remove_reports, report,
+    reports_archive, student, student_dir,
 };
 use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::Result;
@@ -43,8 +45,9 @@ pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<(
         "not_graded": not_graded.iter().copied().map(not_graded_row).collect::<Vec<_>>(),
     });
 
-    // The archives are written when a run ends. One that is interrupted must not leave those of earlier scores.
+    // The archives and the page are written when a run ends. One that is interrupted must not leave those of earlier scores.
     reports_archive::remove(out)?;
+    remove(&out.join(CLASS_PAGE))?;
     // The history comes first, so that it has every score that can be imported.
     let history = book.history_with(rows)?;
     json_or_remove(&out.join(history::FILE), &history, history.is_empty())?;

@@ -33,6 +33,6 @@ pub fn text(lab: &Lab, all: &[&SubmissionScore]) -> String {
 }
 
 /// Replaces control characters, so that a submission cannot inject terminal escape sequences.
-fn sanitized(text: &str) -> String {
+pub(super) fn sanitized(text: &str) -> String {
     text.chars().map(|character| if character.is_control() { '\u{b7}' } else { character }).collect()
 }

@@ -280,6 +280,14 @@ impl<'a> Gradebook<'a> {
         self.scores.values().rev().map(|score| (score.student.as_str(), score)).collect()
     }
 
+    /// Returns the name of the upload that has earned the score in `row`. For a member of a group, it is the group's.
+    pub fn upload_name<'r>(&'r self, row: &'r SubmissionScore) -> &'r str {
+        match row.upload.as_ref().and_then(|key| self.scores.get(key)) {
+            Some(score) => &score.student,
+            None => &row.student,
+        }
+    }
+
     /// Returns the stored scores that are not outdated.
     pub fn current_scores(&self) -> impl Iterator<Item = &SubmissionScore> {
         let class = self.class_facts();

@@ -12,7 +12,7 @@ mod github;
 mod gradescope;
 pub(crate) mod junit;
 pub mod links;
-mod page;
+pub(crate) mod page;
 pub mod reports_archive;
 pub mod upload_history;
 
@@ -26,9 +26,20 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+/// The page about the class, which only the instructor gets.
+pub const CLASS_PAGE: &str = "class.html";
+
 /// The files with the scores of the whole class.
-pub const CLASS_FILES: [&str; 7] =
-    ["canvas.csv", "moodle.csv", "table.txt", "grades.csv", "tests.csv", "junit.xml", "results.json"];
+pub const CLASS_FILES: [&str; 8] = [
+    CLASS_PAGE,
+    "canvas.csv",
+    "moodle.csv",
+    "table.txt",
+    "grades.csv",
+    "tests.csv",
+    "junit.xml",
+    "results.json",
+];
 
 /// The directory that has a subdirectory for each student.
 pub const STUDENTS: &str = "students";
@@ -118,7 +129,7 @@ fn test_message(test: &TestScore) -> String {
     if test.passed() {
         return test.proves.clone();
     }
-    format!("This test checks: {}\n\n{}", test.proves, test.text)
+    format!("This test checks: {}\n\n{}", test.proves, test.text_for_student())
 }
 
 pub(crate) fn pretty_json(value: &impl Serialize) -> Result<String> {

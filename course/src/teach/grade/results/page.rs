@@ -1,13 +1,16 @@
-//! Generates a student's HTML report: the score, the manual points, the design document, and each failure with its
-//! invariant, space-time diagram and replay command.
+//! Generates a student's HTML report: the score, the causes of the lost points, the manual points, the design document,
+//! and each failure with its invariant, space-time diagram and replay command.
 
 use crate::teach::grade::download::design;
+use crate::teach::grade::scores::causes;
 use crate::teach::grade::scores::score::{ManualScore, SubmissionScore, Verdict};
 use crate::workspace::selection::Selection;
 use course_run::lab::Lab;
 use simnet::page::escape_html;
+use std::cmp::Reverse;
 
-const PREAMBLE: &str = "<!doctype html>
+/// The start of a report and of the page about the class, with the style of both.
+pub const PREAMBLE: &str = "<!doctype html>
 <html lang=\"en\">
 <meta charset=\"utf-8\">
 <meta name=\"viewport\" content=\"width=device-width\">
@@ -16,7 +19,7 @@ const PREAMBLE: &str = "<!doctype html>
 @media screen and (prefers-color-scheme: dark) {
   :root { --paper: #0f1318; --raised: #222932; --ink: #e4e9ef; --soft: #98a4b2; --good: #58cf85; --bad: #ff7a70 }
 }
-h1, h2, h3, p, li, body > table td:nth-child(2):not(.n) { overflow-wrap: anywhere }
+h1, h2, h3, p, li, summary, body > table td:nth-child(2):not(.n) { overflow-wrap: anywhere }
 body { font: 16px/1.5 system-ui, sans-serif; max-width: 60rem; margin: 2rem auto; padding: 0 1rem; color: var(--ink); background: var(--paper) }
 table { border-collapse: collapse } td, th { padding: .2rem .8rem .2rem 0; text-align: left; vertical-align: top }
 td code { font-size: 13px; color: var(--soft); overflow-wrap: anywhere }
@@ -26,6 +29,10 @@ pre { background: var(--raised); padding: .8rem; overflow-x: auto; font-size: 13
 .design > div { min-width: 0 }
 .design pre, .comment { white-space: pre-wrap; overflow-wrap: anywhere }
 .rubric { font-size: 13px; overflow-x: auto } .rubric td { border-top: 1px solid #ddd }
+details { border-top: 1px solid var(--soft); padding: .4rem 0 }
+summary { cursor: pointer; font-size: 1.15rem } summary small { display: block; color: var(--soft) }
+.scroll { overflow-x: auto } .scroll th, .scroll td { white-space: nowrap }
+.bar { display: block; height: .4rem; background: var(--soft) }
 @media (max-width: 32rem) {
   body > table tr { display: flex; flex-wrap: wrap; border-top: 1px solid var(--soft) }
   body > table tr > :nth-child(2):not(.n) { order: 1; width: 100% }
@@ -47,9 +54,10 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
         score.total(),
         score.total_possible()
     ));
+    out.push_str(&causes_section(&selection.lab, score));
     if !score.notes.is_empty() {
         let notes: String = score.notes.iter().map(|note| format!("<li>{}\n", escape_html(note))).collect();
-        out.push_str(&format!("<ul>\n{notes}</ul>\n"));
+        out.push_str(&format!("<h2>Remarks</h2>\n<ul>\n{notes}</ul>\n"));
     }
     if let Some(manual) = &score.manual {
         out.push_str(&manual_section(score, manual));
@@ -70,6 +78,37 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
     out.push_str(&unscored_section(score));
     out.push_str(&tests_section(selection, score));
     out
+}
+
+/// Returns the failed tests by their cause, starting with the cause that has cost the most points. Returns nothing if
+/// all tests have passed.
+fn causes_section(lab: &Lab, score: &SubmissionScore) -> String {
+    let mut groups = causes::failure_groups(lab, score);
+    groups.retain(|group| !group.tests.is_empty());
+    groups.sort_by_key(|group| Reverse(group.lost_points()));
+    if groups.is_empty() {
+        return String::new();
+    }
+
+    let mut out = "<h2>Failures by cause</h2>\n<table>\n<tr><th>points lost<th>cause and tests\n".to_owned();
+    for group in groups {
+        out.push_str(&format!(
+            "<tr><td class=\"n\">{}<td><b>{}:</b> {}",
+            group.lost_points(),
+            group.cause.kind.label(),
+            escape_html(&group.cause.title)
+        ));
+        for test in group.tests {
+            let name = escape_html(&test.test);
+            if has_details(test.verdict) {
+                out.push_str(&format!("<br><a href=\"#{name}\"><code>{name}</code></a>"));
+            } else {
+                out.push_str(&format!("<br><code>{name}</code>"));
+            }
+        }
+        out.push('\n');
+    }
+    out + "</table>\n"
 }
 
 /// Returns the submitted code of each task that earns no points, or nothing if there is no such task.
@@ -138,7 +177,7 @@ fn tests_section(selection: &Selection, score: &SubmissionScore) -> String {
             "<h3 id=\"{0}\">Failed: {1}</h3>\n<p><code>{0}</code></p>\n<pre tabindex=\"0\">{2}</pre>\n",
             escape_html(&test.test),
             escape_html(&test.proves),
-            escape_html(&test.text)
+            escape_html(&test.text_for_student())
         ));
     }
     out

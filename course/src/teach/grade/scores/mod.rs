@@ -1,8 +1,10 @@
-//! The records of a result: its score, its standard and its manual points.
+//! The records of a result: its score, its standard, its manual points, and the causes of its failures.
 
+pub(crate) mod causes;
 pub(crate) mod manual;
 pub(crate) mod not_graded;
 pub(crate) mod origin;
+pub(crate) mod regrade;
 pub(crate) mod score;
 pub(crate) mod standard;
 pub(crate) mod timestamp;

@@ -151,6 +151,10 @@ pub struct TestScore {
 /// The maximum number of notes in a remark.
 const MAX_NOTES: usize = 10;
 
+/// The starts of the lines of a failure that name a file which the test has written.
+const FILE_LABELS: [&str; 6] =
+    ["trace: ", "shortened: ", "scenario: ", "explore: ", "page: ", "logs and history: "];
+
 /// The outcome of a graded test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -208,10 +212,21 @@ impl TestScore {
         if part < self.part { Some(part) } else { None }
     }
 
+    /// Returns the test's output without the lines about its traces and pages, because grading keeps none of those files.
+    pub fn text_for_student(&self) -> String {
+        self.text.lines().filter(|line| !names_written_file(line)).collect::<Vec<_>>().join("\n")
+    }
+
     /// Whether the test earned its points.
     pub fn passed(&self) -> bool {
         self.verdict == Verdict::Passed
     }
+}
+
+/// Whether a `line` of a failure names a file that the test has written. A scenario that comes with the lab is none.
+fn names_written_file(line: &str) -> bool {
+    let has_label = FILE_LABELS.iter().any(|label| line.trim_start().starts_with(*label));
+    has_label && line.contains('/') && !line.contains("tests/scenarios/")
 }
 
 impl SubmissionScore {

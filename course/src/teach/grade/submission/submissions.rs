@@ -49,10 +49,15 @@ impl Submission {
         }
         for file in &selection.lab.sheet.student_files {
             if selection.needs(file) && !self.files.contains_key(file) {
-                self.notes.push(format!("{file} was not submitted"));
+                self.notes.push(missing_file_note(file));
             }
         }
     }
+}
+
+/// Returns the remark about a student file that a submission lacks. Stored results are searched for this text.
+pub fn missing_file_note(file: &str) -> String {
+    format!("{file} was not submitted")
 }
 
 /// Reads one student's submission for the lab of `selection`. `starter` holds the files as they were handed out.

@@ -1,0 +1,269 @@
+//! Generates the page about the class: what its students got wrong, and the distribution of their points.
+//!
+//! An instructor may project the page, so a student's name appears only inside a row, which starts closed.
+
+use super::table::sanitized;
+use crate::pages::section::Section;
+use crate::teach::grade::gradebook::Gradebook;
+use crate::teach::grade::platform::points::Points;
+use crate::teach::grade::results::page::PREAMBLE;
+use crate::teach::grade::results::{STUDENTS, single_component};
+use crate::teach::grade::scores::causes::{self, FailureGroup, Kind};
+use crate::teach::grade::scores::score::SubmissionScore;
+use anyhow::Result;
+use course_run::lab::Lab;
+use course_run::show;
+use simnet::lab::result::table;
+use simnet::page::escape_html;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of rows that `grade` prints.
+const PRINTED_ROWS: usize = 3;
+
+/// The columns of the distribution, by the share of the possible points.
+const RANGES: [&str; 5] = ["below 25%", "25% to 49%", "50% to 74%", "75% to 99%", "all points"];
+
+/// The page about one assignment.
+pub struct ClassPage<'a> {
+    book: &'a Gradebook<'a>,
+    /// The students who have submitted something, and whose score is exported.
+    counted: Vec<&'a SubmissionScore>,
+    /// The number of students whose result is held back, outdated or not graded.
+    not_exported: usize,
+    /// The number of students who have submitted nothing.
+    absent: usize,
+    /// The rows by their kind, and within a kind by their number of students.
+    rows: Vec<Row<'a>>,
+    /// The name and the page of each part, by its ID. An unwritten task may belong to a part that is not graded.
+    part_pages: BTreeMap<String, String>,
+}
+
+/// One cause of failures, and the students who have it.
+struct Row<'a> {
+    kind: Kind,
+    /// The wording that most of the students got.
+    title: String,
+    students: Vec<Student<'a>>,
+}
+
+/// A student in a [`Row`].
+struct Student<'a> {
+    score: &'a SubmissionScore,
+    failures: FailureGroup<'a>,
+}
+
+impl<'a> ClassPage<'a> {
+    /// Counts the failures in `scores`, which are the rows of `book`.
+    pub fn new(book: &'a Gradebook<'a>, scores: &'a [SubmissionScore]) -> Result<Self> {
+        let lab = &book.selection.lab;
+        let exported: Vec<&SubmissionScore> =
+            scores.iter().filter(|score| score.not_graded.is_none()).collect();
+        let counted: Vec<&SubmissionScore> =
+            exported.iter().copied().filter(|score| !score.tests.is_empty()).collect();
+        Ok(ClassPage {
+            book,
+            not_exported: scores.len() - exported.len(),
+            absent: exported.len() - counted.len(),
+            rows: rows(lab, &counted),
+            counted,
+            part_pages: part_pages(lab)?,
+        })
+    }
+
+    /// Returns the first rows as a table for the terminal, followed by a blank line. It is empty if no test has failed.
+    pub fn first_rows(&self) -> String {
+        if self.rows.is_empty() {
+            return String::new();
+        }
+        let mut first_rows = table::with_header(&[">students", "what they got wrong"]);
+        for row in self.rows.iter().take(PRINTED_ROWS) {
+            let students = format!("{} of {}", row.students.len(), self.counted.len());
+            first_rows.add_row([students, format!("{}: {}", row.kind.label(), sanitized(&row.title))]);
+        }
+        table::text(&first_rows) + "\n"
+    }
+
+    /// Returns the HTML page. All text that comes from a submission is escaped.
+    pub fn html(&self) -> String {
+        let title = escape_html(&self.book.selection.title());
+        let mut out = format!("{PREAMBLE}<title>{title}, the class</title>\n<h1>{title}</h1>\n");
+        out.push_str(&format!(
+            "<p>This page counts {}. It omits {} whose score is not exported, and {} who submitted nothing.</p>\n",
+            show::count(self.counted.len(), "student"),
+            self.not_exported,
+            self.absent
+        ));
+        if !self.rows.is_empty() {
+            out.push_str(
+                "<p>A student counts once in each row. Opening a row shows the students' names.</p>\n",
+            );
+        }
+
+        for rows in self.rows.chunk_by(|previous, next| previous.kind == next.kind) {
+            let heading = match rows[0].kind {
+                Kind::Rule => "Broken rules",
+                Kind::Unwritten => "Unwritten tasks",
+                Kind::Test => "Failed tests that name no rule",
+                Kind::Untested => "Code that was not tested",
+            };
+            out.push_str(&format!("<h2>{heading}</h2>\n"));
+            for row in rows {
+                out.push_str(&self.row_html(row));
+            }
+        }
+        if !self.counted.is_empty() {
+            out.push_str(&self.distribution());
+        }
+        out
+    }
+
+    fn row_html(&self, row: &Row<'_>) -> String {
+        let parts: BTreeSet<&String> =
+            row.students.iter().flat_map(|student| &student.failures.part).collect();
+        let pages: Vec<&str> =
+            parts.into_iter().filter_map(|part| self.part_pages.get(part)).map(String::as_str).collect();
+        let mut out = format!(
+            "<details>\n<summary><b>{}</b>: {}<small>{}</small></summary>\n<ul>\n",
+            show::count(row.students.len(), "student"),
+            escape_html(&row.title),
+            escape_html(&pages.join("; "))
+        );
+
+        for Student { score, failures } in &row.students {
+            out.push_str(&format!(
+                "<li><a href=\"{STUDENTS}/{}/index.html\">{}</a> lost {}",
+                percent_encoded(&single_component(self.book.upload_name(score))),
+                escape_html(&score.student),
+                show::count(failures.lost_points() as usize, "point")
+            ));
+            if failures.cause.title != row.title {
+                out.push_str(&format!(": {}", escape_html(&failures.cause.title)));
+            }
+            out.push('\n');
+        }
+        out + "</ul>\n</details>\n"
+    }
+
+    /// Returns the table that counts the students in each of the [`RANGES`], per part and in total.
+    fn distribution(&self) -> String {
+        let lab = &self.book.selection.lab;
+        let mut out = format!(
+            "<h2>Points</h2>\n<div class=\"scroll\" tabindex=\"0\"><table>\n<tr><th>part<th>median<th>{}\n",
+            RANGES.join("<th>")
+        );
+        for part in lab.sheet.parts.iter().filter(|part| part.points() > 0) {
+            let earned = self.counted.iter().map(|score| Points::from(score.of_part(&part.id))).collect();
+            out.push_str(&distribution_row(&part.name(), earned, Points::from(part.points())));
+        }
+
+        let earned = self.counted.iter().map(|score| Points::from(score.points)).collect();
+        out.push_str(&distribution_row("All tests", earned, Points::from(lab.points())));
+        if let Some(score) = self.counted.iter().find(|score| score.manual.is_some()) {
+            let totals = self.counted.iter().map(|score| score.total()).collect();
+            out.push_str(&distribution_row("With manual points", totals, score.total_possible()));
+        }
+        out + "</table></div>\n"
+    }
+}
+
+fn rows<'a>(lab: &Lab, scores: &[&'a SubmissionScore]) -> Vec<Row<'a>> {
+    let mut by_cause: BTreeMap<(Kind, String), Vec<Student<'a>>> = BTreeMap::new();
+    for &score in scores {
+        for mut failures in causes::failure_groups(lab, score) {
+            let cause = &mut failures.cause;
+            // The page may be projected before the last deadline, so it must not show a secret seed.
+            if cause.kind == Kind::Rule && score.first_seed.is_some() && cause.title.contains("seed") {
+                cause.title = causes::without_values(&cause.title);
+            }
+            let key = (cause.kind, cause.key.clone());
+            by_cause.entry(key).or_default().push(Student { score, failures });
+        }
+    }
+
+    let mut rows = Vec::new();
+    for ((kind, _), students) in by_cause {
+        rows.push(Row { kind, title: most_common_title(&students), students });
+    }
+    rows.sort_by_key(|row| (row.kind, Reverse(row.students.len())));
+    rows
+}
+
+fn most_common_title(students: &[Student<'_>]) -> String {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for student in students {
+        *counts.entry(student.failures.cause.title.as_str()).or_default() += 1;
+    }
+    let most_common = counts.into_iter().min_by_key(|(_, count)| Reverse(*count));
+    most_common.map(|(title, _)| title.to_owned()).unwrap_or_default()
+}
+
+/// Returns a text such as `Part B, 07-paxos/handout/part-b.md` for each part of the lab that `selected` belongs to.
+fn part_pages(selected: &Lab) -> Result<BTreeMap<String, String>> {
+    let lab = Lab::load(selected.folder.of_lab())?.with_practical();
+    let mut pages = BTreeMap::new();
+    for part in &lab.sheet.parts {
+        let file = match Section::of(&lab, part) {
+            Some(section) => section.file,
+            None => lab.file("README.md"),
+        };
+        pages.insert(part.id.clone(), format!("{}, {file}", part.name()));
+    }
+    Ok(pages)
+}
+
+/// Returns one row of the distribution. `earned` has the points of each student, and must not be empty.
+fn distribution_row(name: &str, mut earned: Vec<Points>, possible: Points) -> String {
+    earned.sort();
+    let middle_sum = earned[(earned.len() - 1) / 2] + earned[earned.len() / 2];
+    let median = middle_sum.share(Points::from(1_u32), Points::from(2_u32));
+
+    let mut counts = [0_usize; RANGES.len()];
+    for &points in &earned {
+        let percent = Points::from(100_u32).share(points, possible);
+        let quarters = [25_u32, 50, 75].into_iter().filter(|&limit| percent >= Points::from(limit)).count();
+        let range = if points >= possible { RANGES.len() - 1 } else { quarters };
+        counts[range] += 1;
+    }
+
+    let mut out = format!("<tr><th scope=\"row\">{}<td>{median} of {possible}", escape_html(name));
+    for count in counts {
+        let width = 100 * count / earned.len();
+        out.push_str(&format!("<td>{count}<span class=\"bar\" style=\"width: {width}%\"></span>"));
+    }
+    out + "\n"
+}
+
+/// Encodes a file's name as one segment of a URL.
+fn percent_encoded(name: &str) -> String {
+    let mut encoded = String::new();
+    for byte in name.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-._".contains(&byte) {
+            encoded.push(char::from(byte));
+        } else {
+            encoded.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    encoded
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn distribution_counts_each_student_in_one_range() {
+        let earned = [100_u32, 0, 24, 25, 50, 75, 99, 104].map(Points::from).to_vec();
+
+        let row = distribution_row("Part A", earned, Points::from(100_u32));
+
+        let cells: Vec<&str> =
+            row.split("<td>").skip(1).map(|cell| cell.split('<').next().unwrap()).collect();
+        assert_eq!(cells, ["62.5 of 100", "2", "1", "1", "2", "2"]);
+    }
+
+    #[test]
+    fn link_keeps_any_name_in_one_segment() {
+        assert_eq!(percent_encoded("Jö \"#?%_1"), "J%C3%B6%20%22%23%3F%25_1");
+    }
+}

@@ -1,0 +1,222 @@
+//! Tests the page about the class, the causes at the top of a report, and the message about a regrade.
+
+use super::{Class, FILE, require_sandbox};
+use crate::fixture::CommandOutput;
+use serde_json::{Value, json};
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::Path;
+
+/// The part, the name and the points of each test of the miniature lab.
+const TESTS: [(&str, &str, u32); 3] = [
+    ("a", "part_a_begins_at_zero", 1),
+    ("a", "part_a_counts_every_step", 2),
+    ("b", "part_b_undo_is_exact", 3),
+];
+
+const PASSED: (&str, &str) = ("passed", "");
+const UNDO: &str = "self.steps = secret_of_the_solution;";
+
+/// Returns a stored result in which the [`TESTS`] have these verdicts and outputs.
+fn marks(student: &str, results: [(&str, &str); 3]) -> Value {
+    let mut tests = Vec::new();
+    let mut total = 0;
+    for ((part, name, possible), (verdict, text)) in TESTS.into_iter().zip(results) {
+        let points = if verdict == "passed" { possible } else { 0 };
+        total += points;
+        tests.push(json!({
+            "part": part, "test": name, "proves": "It counts.", "points": points, "possible": possible,
+            "verdict": verdict, "said": "", "text": text, "millis": 1, "cpu_millis": 1,
+        }));
+    }
+    json!({
+        "student": student, "lab": "01-counter", "points": total, "possible": 6, "notes": [], "broken": [],
+        "tests": tests, "digest": "", "millis": 1, "format": 9, "datetime": "2026-06-01T14:32:01Z",
+    })
+}
+
+impl Class {
+    fn store(&self, marks: &Value) {
+        let dir = self.path(&format!("results/students/{}", marks["student"].as_str().unwrap()));
+        fs::create_dir_all(&dir).unwrap();
+        fs::write(Path::new(&dir).join("marks.json"), marks.to_string()).unwrap();
+    }
+
+    /// Updates the stored results without grading. `flag` takes a file with the text `csv`.
+    fn update_with(&self, flag: &str, csv: &str) -> CommandOutput {
+        let file = self.path("input.csv");
+        fs::write(&file, csv).unwrap();
+        self.course.course(&["grade", flag, &file, "--out", &self.path("results")])
+    }
+}
+
+/// Returns the text of `html`, with one space in place of any sequence of tags and whitespace.
+fn text_of(html: &str) -> String {
+    let pieces = html.split('<').map(|piece| piece.split_once('>').map_or(piece, |(_, text)| text));
+    pieces.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the text of each row of the page, while it is closed.
+fn closed_rows(page: &str) -> Vec<String> {
+    let rows = page.split("<summary>").skip(1);
+    rows.map(|row| text_of(row.split_once("</summary>").unwrap().0).replace(" :", ":")).collect()
+}
+
+/// Returns the page without the contents of its rows.
+fn closed_page(page: &str) -> String {
+    assert!(!page.contains("<details "), "a row may start open: {page}");
+    page.split("</details>").map(|piece| piece.split("</summary>").next().unwrap()).collect()
+}
+
+#[test]
+fn page_counts_students_by_cause() {
+    let class = Class::new();
+    class.course.split_handout();
+    let once = ("failed", "rule broken: (7) a step counts once\n  expected: 1\n  got: 2");
+    let reworded = ("failed", "rule broken: (7) no step counts twice\n  expected: 1\n  got: 2");
+    let unwritten = ("unwritten", "rule broken: not yet implemented: Part A: count a step");
+    class.store(&marks("anna", [PASSED, once, reworded]));
+    class.store(&marks("boris", [PASSED, once, ("failed", "rule broken: undoing step 3 is exact")]));
+    class.store(&marks("chloe", [PASSED, reworded, ("failed", "rule broken: undoing step 8 is exact")]));
+    class.store(&marks("dora", [PASSED, unwritten, unwritten]));
+    class.store(&marks("emil", [PASSED, PASSED, ("stopped", "timed out")]));
+    class.store(&marks("fay", [PASSED; 3]));
+    let mut held_back = marks("gus", [PASSED, once, once]);
+    held_back["doubt"] = json!({ "reasons": ["a damaged archive"], "digest": "", "accepted": false });
+    class.store(&held_back);
+
+    let output = class.update_with("--manual", "student,design/4\nanna,3\n");
+
+    output.expect(
+        3,
+        &["3 of 6  Rule broken: (7)", "2 of 6  Rule broken: undoing", "1 of 6  Not written: Part A"],
+    );
+    assert!(!output.stdout.contains("Test failed"), "a fourth row is printed: {}", output.stdout);
+    let page = class.result("class.html");
+    let expected = [
+        "3 students: (7) a step counts once Part A, 01-counter/part-a.md",
+        "2 students: undoing step 3 is exact Part B, 01-counter/part-b.md",
+        "1 student: Part A: count a step Part A, 01-counter/part-a.md",
+        "1 student: It counts. Part B, 01-counter/part-b.md",
+    ];
+    assert_eq!(closed_rows(&page), expected);
+    for text in [
+        "counts 6 students. It omits 1 whose score is not exported",
+        // The median, and the students below 25%, below 50%, below 75%, below 100%, and with all points.
+        "Part A 1 of 3 0 4 0 0 2",
+        "Part B 0 of 3 5 0 0 0 1",
+        "All tests 1 of 6 4 0 1 0 1",
+        "With manual points 2 of 10 3 2 1 0 0",
+    ] {
+        assert!(text_of(&page).contains(text), "{text}: {page}");
+    }
+    assert!(page.contains("<a href=\"students/anna/index.html\">anna</a> lost 5 points"), "{page}");
+    for name in ["anna", "boris", "chloe", "dora", "emil", "fay", "gus"] {
+        assert!(!closed_page(&page).contains(name), "{name}: {page}");
+    }
+}
+
+#[test]
+fn page_shows_neither_markup_nor_secret_seeds() {
+    let class = Class::new();
+    let markup = ("failed", "rule broken: <img src=x>\u{1b}[2J");
+    let seeded = ("failed", "rule broken: a step counts (seed 4711)");
+    let mut result = marks("<i>anna", [PASSED, markup, seeded]);
+    result["first_seed"] = json!(4711);
+    class.store(&result);
+
+    let output = class.update_with("--manual", "student,design/4\n<i>anna,3\n");
+
+    assert!(!output.expect(0, &["<img src=x>"]).stdout.contains('\u{1b}'), "{}", output.stdout);
+    let page = class.result("class.html");
+    assert!(page.contains("&lt;img src=x&gt;") && page.contains("students/%3Ci%3Eanna/index.html"), "{page}");
+    assert!(!page.contains("<img") && !page.contains("<i>") && !page.contains("4711"), "{page}");
+}
+
+#[test]
+fn members_of_a_group_count_and_their_archive_lacks_the_page() {
+    let class = Class::new();
+    let mut group = marks("Red_7", [PASSED, ("failed", "rule broken: a step counts once"), PASSED]);
+    group["account"] = json!({ "platform": "moodle", "id": "7", "name": "Red", "late": false });
+    class.store(&group);
+    let roster = "Identifier,Full name,Email address,Status,Group,Grade,Maximum Grade,Last modified (grade)\n\
+        Participant 11,Anna Lee,a@example.org,Submitted,Red,,100.00,-\n\
+        Participant 12,Ben Bo,b@example.org,Submitted,Red,,100.00,-\n\
+        Participant 13,Cy Do,c@example.org,No submission,Blue,,100.00,-\n";
+
+    class.update_with("--roster", roster).expect(0, &["2 of 2  Rule broken: a step counts once"]);
+
+    let page = class.result("class.html");
+    assert!(page.contains("and 1 who submitted nothing"), "{page}");
+    assert_eq!(page.matches("href=\"students/Red_7/index.html\"").count(), 2, "{page}");
+
+    let file = File::open(class.path("results/moodle-reports.zip")).unwrap();
+    let mut archive = zip::ZipArchive::new(file).unwrap();
+    let mut only_entry = String::new();
+    archive.by_index(0).unwrap().read_to_string(&mut only_entry).unwrap();
+    assert_eq!(archive.len(), 1);
+    assert_eq!(only_entry, class.result("students/Red_7/index.html"));
+}
+
+#[test]
+fn report_opens_with_the_causes_and_names_no_trace() {
+    let class = Class::new();
+    let output = "rule broken: (7) a step counts once\n  replay: cargo course replay 01 --seed 3\n  \
+        trace: target/failures/3.jsonl\n  shortened: target/failures/3-short.jsonl\n  \
+        scenario: target/failures/3.txt\n  explore: cargo course explore target/failures/3.txt\n  \
+        page: target/failures/3.html";
+    let unwritten = ("unwritten", "not yet implemented: Part B: take a step back");
+    class.store(&marks("anna", [("failed", output), unwritten, unwritten]));
+
+    class.update_with("--manual", "student,late\nanna,0\n").expect(0, &[]);
+
+    let report = class.result("students/anna/index.html");
+    let opening = "0 of 6 points Failures by cause points lost cause and tests \
+        5 Not written: Part B: take a step back part_a_counts_every_step part_b_undo_is_exact \
+        1 Rule broken: (7) a step counts once part_a_begins_at_zero";
+    assert!(text_of(&report).contains(opening), "{report}");
+    for text in [report, class.result("students/anna/gradescope.json")] {
+        assert!(text.contains("replay: cargo course replay 01") && !text.contains("target/"), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn page_follows_grading_and_a_regrade_says_what_changed() {
+    require_sandbox();
+    let class = Class::new();
+    let wrong_undo = class.changed(UNDO, "self.steps = secret_of_the_solution + 1;");
+    class.submit(&format!("anna/{FILE}"), &wrong_undo);
+    class.submit(&format!("boris/{FILE}"), &wrong_undo);
+    class.submit(&format!("chloe/{FILE}"), &class.changed(UNDO, "todo!(\"Part B: take a step back\");"));
+    class.submit(&format!("dora/{FILE}"), &class.changed(UNDO, "self.steps = \"none\";"));
+    class.submit(&format!("emil/{FILE}"), &format!("{}\nfn f( {{\n", class.course.read(FILE)));
+
+    let first = class.grade(&["--lab", "01"]);
+
+    assert!(!first.expect(0, &[]).expect_narrow().stderr.contains("Regraded"), "{}", first.stderr);
+    let expected = [
+        "2 students: an undone step leaves no trace Part B, 01-counter/README.md",
+        "1 student: Part B: take a step back Part B, 01-counter/README.md",
+        "2 students: code that does not compile Part A, 01-counter/README.md; Part B, 01-counter/README.md",
+    ];
+    assert_eq!(closed_rows(&class.result("class.html")), expected);
+
+    class.submit(&format!("anna/{FILE}"), &class.course.read(FILE));
+    let second = class.grade(&[]);
+
+    second.expect(0, &["1 of 5  Rule broken: an undone step leaves no trace"]);
+    for text in
+        ["Regraded anna: from 3 to 6 points\n", " part_b_undo_is_exact: failed (0/3), now passed (3/3)\n"]
+    {
+        assert!(second.stderr.contains(text), "{text}: {}", second.stderr);
+    }
+    assert_eq!(second.stderr.matches("Regraded").count(), 1, "{}", second.stderr);
+
+    // The page is set aside together with the reports that it links to.
+    let page = class.result("class.html");
+    class.grade(&["--lab", "01:a-a"]).expect(0, &[]);
+
+    assert_eq!(class.result("replaced/01/class.html"), page);
+    assert!(!class.result("class.html").contains("Part B"), "{}", class.result("class.html"));
+}

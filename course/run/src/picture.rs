@@ -17,7 +17,7 @@ const DEFAULT_LINES: usize = 200;
 
 /// Reads the trace file at `path`.
 pub fn read(path: &Path) -> Result<Trace> {
-    Trace::read(&mut open(path)?).map_err(|error| anyhow!("{}: {error}", path.display()))
+    Trace::read(open(path)?).map_err(|error| anyhow!("{}: {error}", path.display()))
 }
 
 fn open(path: &Path) -> Result<Box<dyn BufRead>> {
@@ -42,9 +42,9 @@ pub fn of_run(path: &Path, size: &Size, may_omit: bool) -> Result<Drawing> {
         return Ok(Drawing { diagram: None, trace: faults });
     }
 
-    let labeled = read(path)?;
-    let diagram = if may_omit && is_too_large(&labeled) { None } else { Some(draw(&labeled, size)) };
-    Ok(Drawing { diagram, trace: labeled })
+    let trace = read(path)?;
+    let diagram = if may_omit && is_too_large(&trace) { None } else { Some(draw(&trace, size)) };
+    Ok(Drawing { diagram, trace })
 }
 
 /// The flags that limit the size of a terminal diagram.
@@ -83,10 +83,10 @@ pub fn draw(trace: &Trace, size: &Size) -> String {
 }
 
 /// Returns whether the whole diagram of a run is higher than the default limit.
-pub fn is_too_large(labeled: &Trace) -> bool {
+pub fn is_too_large(trace: &Trace) -> bool {
     // Counting the steps is much faster than drawing them.
-    Outline::of(&labeled, 2 * DEFAULT_LINES).entries.len() > DEFAULT_LINES
-        || draw(labeled, &Size::lines(0)).lines().count() > DEFAULT_LINES
+    Outline::of(trace, 2 * DEFAULT_LINES).entries.len() > DEFAULT_LINES
+        || draw(trace, &Size::lines(0)).lines().count() > DEFAULT_LINES
 }
 
 /// Writes the interactive HTML page of a run to `path`.

@@ -137,7 +137,7 @@ fn write(chapters: &[&Chapter], resolver: &LinkResolver<'_>, out: &Path) -> Resu
             text = (rules.without_solutions)(&file, text)?;
         }
         let path = resolver.path_in_book(&file);
-        let html = match Trace::read(&mut text.as_bytes()) {
+        let html = match Trace::read(text.as_bytes()) {
             Ok(trace) => Introduction::in_book(chapters, linking, &file, &path).page(&trace, None),
             Err(_) => page::source(&file, &path, &text),
         };

@@ -54,7 +54,7 @@ impl Introduction {
         }
 
         // A violation needs the header for itself, so the introduction then goes below it.
-        let has_violation = trace.trace.events.iter().any(|event| event.kind == Kind::Violation);
+        let has_violation = trace.events.iter().any(|event| event.kind == Kind::Violation);
         let tag = if has_violation { "" } else { "<p class=\"tag held\">No invariant was violated</p>" };
         let introduction = self.html(tag);
         let mut additions = Additions::default();

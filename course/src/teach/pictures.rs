@@ -35,18 +35,18 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let labs = super::named_labs(workspace, &args.labs, has_diagram)?;
     let mut is_up_to_date = true;
     for lab in &labs {
-        let (mut labeled, title) = recorded(workspace, lab)?;
+        let (mut trace, title) = recorded(workspace, lab)?;
         // The file must change only when the run does.
-        labeled.header.commit.clear();
+        trace.header.commit.clear();
         let mut lines = Vec::new();
-        labeled.write(&mut lines)?;
+        trace.write(&mut lines)?;
         // A lab need not keep the trace.
         let trace_path = lab.folder.path.join(handout_dir::prefix(lab)).join(handout_dir::TRACE_FILE);
         if !args.check || trace_path.exists() {
             is_up_to_date &= update(lab, handout_dir::TRACE_FILE, &String::from_utf8(lines)?, args)?;
         }
 
-        let trace = labeled.for_diagram();
+        let trace = trace.for_diagram();
         let svg = spacetime::draw(&trace, title.as_deref());
         is_up_to_date &= update(lab, RUN_FILE, &svg, args)?;
 

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 use simnet::diagram::{Options, excerpt, render};
 use simnet::page::{self, Explained};
 use simnet::scenario::{End, Played};
-use simnet::sim::Run;
 use simnet::trace::{Kind, Trace};
 use simnet::{
     Cluster, Context, Coverage, Message, Monitor, MonitorEvent, Names, NodeId, Nodes, Observe, Process,
@@ -105,14 +104,14 @@ fn diagram_shows_labels_and_page_keeps_fields() {
 }
 
 #[test]
-fn file_opens_with_and_without_labels() {
+fn file_keeps_labels_and_bodies() {
     let labeled = recorded(&["/a"], "deliver c→s create");
     let mut file = Vec::new();
 
     labeled.write(&mut file).unwrap();
 
-    assert_eq!(Trace::read(&mut &file[..]).unwrap(), labeled);
     let trace = Trace::read(&file[..]).unwrap();
+    assert_eq!(trace, labeled);
     let send = trace.events.iter().find(|event| event.kind == Kind::Send).unwrap();
     assert_eq!(send.body, Some(serde_json::json!({"xid": 700, "path": "/a"})));
     assert_eq!(send.why, None);

@@ -6,9 +6,9 @@ use simnet::trace::Trace;
 
 /// Returns the text of each message of `position`, as the diagram of `labeled` shows it. Messages on one link that
 /// would look alike keep all their fields, so that the user can choose between them.
-pub fn of_messages(position: &Position, labeled: &Trace) -> Vec<String> {
+pub fn of_messages(position: &Position, trace: &Trace) -> Vec<String> {
     let labels: Vec<Option<String>> =
-        position.messages.iter().map(|message| with_label(message, labeled)).collect();
+        position.messages.iter().map(|message| with_label(message, trace)).collect();
     let messages = position.messages.iter().zip(&labels);
 
     let mut texts = Vec::new();
@@ -24,8 +24,8 @@ pub fn of_messages(position: &Position, labeled: &Trace) -> Vec<String> {
     texts
 }
 
-fn with_label(message: &InFlight, labeled: &Trace) -> Option<String> {
+fn with_label(message: &InFlight, trace: &Trace) -> Option<String> {
     let id = *message.ids.first()?;
-    let send = labeled.events.iter().rfind(|event| event.kind == Kind::Send && event.id == Some(id))?;
-    Some(format!("{} {}", send.name.as_ref()?, labeled.label(send)?).trim_end().to_owned())
+    let send = trace.events.iter().rfind(|event| event.kind == Kind::Send && event.id == Some(id))?;
+    Some(format!("{} {}", send.name.as_ref()?, send.label.as_ref()?).trim_end().to_owned())
 }

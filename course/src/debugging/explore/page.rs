@@ -55,7 +55,7 @@ fn view(session: &Session<'_>, remark: Option<String>) -> Result<String> {
         changed_entries.push(session.changed_entries(index));
     }
 
-    let trace = Trace::read(&mut position.trace.as_bytes())?;
+    let trace = Trace::read(position.trace.as_bytes())?;
     let state = json!({
         "title": session.lab.title(), "remark": remark,
         "task": session.task, "goal": session.origin.goal(), "solved": session.is_solved(),

@@ -114,7 +114,7 @@ fn respond(session: &mut Session<'_>, line: &str) -> Result<String> {
 }
 
 fn trace(session: &Session<'_>) -> Result<Trace> {
-    Ok(Trace::read(&mut session.position.trace.as_bytes())?)
+    Ok(Trace::read(session.position.trace.as_bytes())?)
 }
 
 fn paint(style: Style, text: impl std::fmt::Display) -> String {
@@ -167,8 +167,7 @@ fn screen(session: &Session<'_>, remark: Option<&str>) -> Result<String> {
 
 /// Draws the node names and the last lines of the diagram. The violation is left to the verdict.
 fn diagram_end(session: &Session<'_>) -> Result<String> {
-    let mut labeled = trace(session)?;
-    let trace = &mut labeled;
+    let mut trace = trace(session)?;
     let first_shown = trace.events.len().saturating_sub(DIAGRAM_EVENTS);
     // Of the earlier events, the diagram needs only the nodes' statuses and the sends of later deliveries.
     for (index, event) in std::mem::take(&mut trace.events).into_iter().enumerate() {
@@ -182,7 +181,7 @@ fn diagram_end(session: &Session<'_>) -> Result<String> {
         }
     }
 
-    let diagram = picture::draw(&labeled, &Size::lines(0));
+    let diagram = picture::draw(&trace, &Size::lines(0));
     let mut lines = diagram.lines().skip_while(|line| !line.is_empty()).skip(1);
     let header = lines.next().unwrap_or_default();
     let rows: Vec<&str> = lines.filter(|line| *line != header && !line.is_empty()).collect();
@@ -240,7 +239,7 @@ fn status(node: &NodeSummary) -> Option<String> {
 }
 
 /// Lists the messages in flight and the timers, numbered as [`Session::execute`] expects.
-fn choices(position: &Position, labeled: &Trace) -> Result<Vec<String>> {
+fn choices(position: &Position, trace: &Trace) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     let stale_copies = stale::copies(position)?;
     if stale_copies.iter().any(|copies| *copies > 0) {
@@ -248,7 +247,7 @@ fn choices(position: &Position, labeled: &Trace) -> Result<Vec<String>> {
     } else if !position.messages.is_empty() {
         lines.push(heading("In flight"));
     }
-    let texts = labels::of_messages(position, labeled);
+    let texts = labels::of_messages(position, trace);
     for (index, message) in position.messages.iter().enumerate() {
         lines.push(choice(index + 1, &describe_message(message, &texts[index], stale_copies[index])));
     }

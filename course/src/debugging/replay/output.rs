@@ -13,11 +13,10 @@ use std::io::Write;
 use std::path::Path;
 
 /// Formats a trace's space-time diagram, followed by its event count and commit.
-pub fn diagram(labeled: &Trace, size: &Size) -> String {
-    let trace = &labeled;
+pub fn diagram(trace: &Trace, size: &Size) -> String {
     let commit = &trace.header.commit;
     let commit = if commit.is_empty() { String::new() } else { format!(", commit {commit}") };
-    format!("\n{}\n{}{commit}\n", picture::draw(labeled, size), show::count(trace.events.len(), "event"))
+    format!("\n{}\n{}{commit}\n", picture::draw(trace, size), show::count(trace.events.len(), "event"))
 }
 
 /// Formats the end of the output, so that `heading`, the failure and `footer` fit on the screen together.

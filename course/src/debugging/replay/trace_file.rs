@@ -19,7 +19,7 @@ pub fn replay(args: &Args, workspace: &Workspace, path: &Path) -> Result<u8> {
     let command = format!("cargo course replay {}", workspace.quoted_path(path));
     let html = page::render(&Explained::of(&trace).replayed_by(&command));
     let files = write_files(args, workspace, &trace, path, &html)?;
-    show::out(&last_screen("", violation_in(&trace.trace, path).as_ref(), &files));
+    show::out(&last_screen("", violation_in(&trace, path).as_ref(), &files));
     Ok(0)
 }
 

@@ -190,7 +190,7 @@ impl Campaign<'_> {
             lab: Some(self.id.lab.clone()),
             test: Some(self.id.test.clone()),
             seed,
-            nodes: trace.trace.header.nodes.clone(),
+            nodes: trace.header.nodes.clone(),
             script: (**script).clone(),
             campaign: if self.number() > 1 { Some(self.number()) } else { None },
             ..Scenario::default()

@@ -101,7 +101,7 @@ impl Campaign<'_> {
             let response = Request { with_assertions: true, ..Request::default() }.answer(&scenario, test);
             if let Ok(Position { violation: Some(violation), trace, .. }) = response {
                 let options = diagram::Options { max_lines: Some(60), ..diagram::Options::default() };
-                let diagram = Trace::read(&mut trace.as_bytes())
+                let diagram = Trace::read(trace.as_bytes())
                     .map(|trace| diagram::render(&trace.for_diagram(), &options));
                 let path = std::path::absolute(&path).unwrap_or(path);
                 let explore = self.id.explore_line(&path);

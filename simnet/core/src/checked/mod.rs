@@ -143,6 +143,9 @@ impl fmt::Display for Order {
     }
 }
 
+/// A callback that periodically receives the number of states visited so far.
+type OnProgress = dyn Fn(usize) + Send + Sync;
+
 /// A model checking problem: does any schedule of this cluster, within these bounds, violate an invariant of
 /// the monitor `M`?
 pub struct Question<P: Process, M> {
@@ -167,6 +170,7 @@ pub struct Search {
     pub groups: Vec<Vec<NodeId>>,
     renamer: Option<Renamer>,
     pub forgets_spent: bool,
+    pub progress: Option<Arc<OnProgress>>,
 }
 
 impl<P, M> Question<P, M>
@@ -193,6 +197,7 @@ where
             groups: Vec::new(),
             renamer: None,
             forgets_spent: true,
+            progress: None,
         };
         let protocol = Typed { cluster: cluster.clone(), within: Box::new(|_| true), monitor: PhantomData };
         Question { protocol, search }

@@ -81,7 +81,12 @@ pub(super) struct ClusterModel {
     obsolete: Option<ObsoleteMessages>,
     initial_states: Vec<InitialState>,
     search: Search,
+    /// The number of states that have been expanded.
+    visited: AtomicUsize,
 }
+
+/// The number of states visited between two progress reports.
+const PROGRESS_INTERVAL: usize = 1 << 20;
 
 impl ClusterModel {
     pub fn new(search: &Search, node_model: NodeModel) -> Self {
@@ -98,6 +103,7 @@ impl ClusterModel {
             verdicts: RwLock::default(),
             initial_states: Vec::new(),
             search: search.clone(),
+            visited: AtomicUsize::new(0),
         };
         checked.initial_states = checked.build_initial_states();
         checked
@@ -523,6 +529,12 @@ impl Model for ClusterModel {
     fn actions(&self, state: &Self::State, steps: &mut Vec<Self::Action>) {
         if state.violation.is_some() || self.node_model.asymmetry.get().is_some() {
             return;
+        }
+        let visited = self.visited.fetch_add(1, Ordering::Relaxed) + 1;
+        if visited.is_multiple_of(PROGRESS_INTERVAL)
+            && let Some(progress) = &self.search.progress
+        {
+            progress(visited);
         }
         self.steps(state, steps);
     }

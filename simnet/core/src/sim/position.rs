@@ -363,14 +363,14 @@ fn append_wait(script: &mut Script, wait_ms: u64) -> String {
 fn complete(position: Position, run: &dyn Run, trace: Option<Trace>) -> Position {
     let results = run.results();
     let mut text = Vec::new();
-    if let Some(mut labeled) = trace {
+    if let Some(mut trace) = trace {
         // The user may still deliver these messages.
-        for event in labeled.events.iter_mut() {
+        for event in trace.events.iter_mut() {
             if event.why.as_deref() == Some(UNDELIVERED) {
                 event.why = None;
             }
         }
-        labeled.write(&mut text).expect("writing to memory cannot fail");
+        trace.write(&mut text).expect("writing to memory cannot fail");
     }
     Position {
         now_us: results.now.0,

@@ -32,7 +32,8 @@ pub(crate) fn first_trace(run: &Run) -> Option<Trace> {
             name: None,
             body: Some(json!({"expected": violation.expected, "got": violation.got, "diagram": format!("ends at {until}")})),
             why: Some(violation.rule.clone()),
-            clock: None, label: None,
+            clock: None,
+            label: None,
         });
     }
     Some(draw::tidy(trace))

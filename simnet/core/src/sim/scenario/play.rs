@@ -4,7 +4,7 @@ use crate::explain::diagram;
 use crate::judge::monitor::Violation;
 use crate::node::Name;
 use crate::node::process::Process;
-use crate::sim::{Run, Sim};
+use crate::sim::Sim;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

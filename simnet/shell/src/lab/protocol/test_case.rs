@@ -51,7 +51,7 @@ impl<S: Setup> TestCase<S> {
 
     /// Creates a test case for `setup` that injects no faults and lasts at most 10 seconds.
     pub fn fault_free(setup: S) -> Self {
-        let storm = Storm { default_network: S::default_network(), ..Storm::fault_free() };
+        let storm = Storm { weather: S::default_network(), ..Storm::fault_free() };
         TestCase { setup, storm, length: Duration::from_secs(10) }
     }
 

@@ -83,7 +83,7 @@ fn must_hold(program: &str, path: &Path, scenario: String) -> Position {
     let position = ask(program, scenario, Advance::default(), &location)
         .unwrap_or_else(|deviation| panic!("{deviation}\n{location}"));
     if let Some(violation) = &position.violation {
-        let trace = Trace::read(&mut position.trace.as_bytes()).expect("the trace should parse");
+        let trace = Trace::read(position.trace.as_bytes()).expect("the trace should parse");
         panic!(
             "{violation}\n{location}\n\n{}",
             diagram::render(&trace.for_diagram(), &diagram::Options::default())

@@ -20,10 +20,6 @@ const Q: NodeId = NodeId(1);
 const SEEDS: u64 = 1_000;
 const MESSAGES: u64 = 60;
 
-fn promise(most_nulls: u64, most_overtaken: u64) -> Promise {
-    Promise { most_nulls, most_overtaken }
-}
-
 /// Checks the buffer invariants (exactly-once delivery, with the delay and reordering that `promise` allows)
 /// on one buffer per seed. Returns the worst delay and reordering over all seeds.
 #[track_caller]
@@ -62,10 +58,18 @@ fn longest_null_run(nulls: &u64) -> String {
 #[test]
 fn part_a_a_hub_makes_a_buffer() {
     let ms = Duration::from_millis;
-    let seen = check_invariants(promise(4, MESSAGES), |seed| {
-        HubBuffer::new(seed, hub::Reorder::new(Delay::uniform(ms(1), ms(5))))
-    });
-    expect_with("a delay of up to 5 ms causes up to 4 nulls", 4, seen.nulls, longest_null_run);
+    let delay = Delay::uniform(ms(1), ms(5));
+    // Each `recv` takes 1 ms, so the fifth call at the latest returns a message. Any order is allowed.
+    let promise = Promise { most_nulls: 4, most_overtaken: MESSAGES };
+
+    let seen = check_invariants(promise, |seed| HubBuffer::new(seed, hub::Reorder::new(delay)));
+
+    expect_with(
+        "a delay of up to 5 ms causes up to 4 nulls",
+        promise.most_nulls,
+        seen.nulls,
+        longest_null_run,
+    );
 }
 
 /// An empty buffer returns null, and can still return messages afterward.
@@ -107,15 +111,17 @@ fn part_a_each_reader_has_a_buffer_of_its_own() {
 /// With 1,000 seeds, 60 messages to 3 receivers are each returned exactly once, with no delay and no reordering.
 #[test]
 fn part_a_fifo_returns_each_message_exactly_once() {
-    check_invariants(promise(0, 0), |_| Fifo::new());
+    let promise = Promise { most_nulls: 0, most_overtaken: 0 };
+    check_invariants(promise, |_seed| Fifo::new());
 }
 
 /// Every message is returned exactly once, and overtaking reaches its bound without exceeding it.
 #[test]
 fn part_a_reordering_returns_each_message_exactly_once() {
     for max_overtakes in [0, 1, 3, 10] {
-        let seen =
-            check_invariants(promise(0, max_overtakes.into()), |seed| Reordering::new(seed, max_overtakes));
+        let promise = Promise { most_nulls: 0, most_overtaken: max_overtakes.into() };
+        let seen = check_invariants(promise, |seed| Reordering::new(seed, max_overtakes));
+
         // Some message must be overtaken the maximum number of times. Otherwise, a FIFO queue would pass this
         // test.
         let rule = "with some seed, a message is overtaken as often as the bound allows";
@@ -128,22 +134,28 @@ fn part_a_reordering_returns_each_message_exactly_once() {
 /// Over 1,000 seeds, 3 messages are returned in all 6 possible orders.
 #[test]
 fn part_a_reordering_returns_messages_in_every_order() {
+    // The oldest message can come last only if both others may overtake it.
+    let max_overtakes = 2;
     let mut orders = BTreeSet::new();
     for seed in 0..SEEDS {
-        let mut buffer = Reordering::new(seed, 2);
+        let mut buffer = Reordering::new(seed, max_overtakes);
         for message in 1..=3 {
             buffer.send(P, message);
         }
         orders.insert(recv_many(&mut buffer, P, 3));
     }
+
     let rule = "3 messages are returned in each of their 6 possible orders, with some seed";
     require(rule, orders.len() == 6, "6 different orders", format!("the orders {orders:?}"));
 }
 
-/// Checks that `count` is within 5 standard deviations of the mean for `trials` trials with probability
-/// 1/`one_in`.
+/// A probability: `OneIn(5)` is 20%.
+struct OneIn(u64);
+
+/// Checks that `count` is within 5 standard deviations of the mean for `trials` trials with the given
+/// probability.
 #[track_caller]
-fn expect_frequency(rule: &str, count: u64, trials: u64, one_in: u64) {
+fn expect_frequency(rule: &str, count: u64, trials: u64, OneIn(one_in): OneIn) {
     let mean = trials / one_in;
     let deviation = (trials * (one_in - 1)).isqrt() / one_in + 1;
     let min = mean.saturating_sub(5 * deviation);
@@ -151,47 +163,53 @@ fn expect_frequency(rule: &str, count: u64, trials: u64, one_in: u64) {
     require(rule, count.abs_diff(mean) <= 5 * deviation, expected, format!("count: {count}"));
 }
 
-/// Each of 3 messages is equally likely to be returned first.
+/// Each of the messages 0, 1 and 2 is equally likely to be returned first, both with a high limit on
+/// overtakes and with a limit of 1.
 #[test]
 fn part_a_reordering_returns_each_message_equally_likely() {
     const TRIALS: u64 = 6_000;
-    let mut first = [0; 3];
+    let max_overtakes = 10;
+    let mut times_first = [0; 3];
     for seed in 0..TRIALS {
-        let mut buffer = Reordering::new(seed, 10);
+        let mut buffer = Reordering::new(seed, max_overtakes);
         for message in 0..3 {
             buffer.send(P, message);
         }
-        first[buffer.recv(P).expect("recv should return one of the 3 waiting messages") as usize] += 1;
+        let first = buffer.recv(P).expect("recv should return one of the 3 waiting messages");
+        times_first[first as usize] += 1;
     }
-    for count in first {
+
+    for count in times_first {
         expect_frequency(
             "each of 3 waiting messages is returned first as often as the others",
             count,
             TRIALS,
-            3,
+            OneIn(3),
         );
     }
 
     // The limit counts overtakes per message, so it does not restrict how far ahead a message may jump.
-    let mut trials = 0;
-    let mut swapped = 0;
+    let max_overtakes = 1;
+    let mut oldest_first = 0;
+    let mut newest_second = 0;
     for seed in 0..TRIALS {
-        let mut buffer = Reordering::new(seed, 1);
+        let mut buffer = Reordering::new(seed, max_overtakes);
         for message in 0..3 {
             buffer.send(P, message);
         }
         if buffer.recv(P) == Some(0) {
-            trials += 1;
-            swapped += u64::from(buffer.recv(P) == Some(2));
+            oldest_first += 1;
+            newest_second += u64::from(buffer.recv(P) == Some(2));
         }
     }
+
     let rule = "with a limit of 1 overtake, each of 3 new messages is equally likely to be returned first";
-    expect_frequency(rule, trials, TRIALS, 3);
+    expect_frequency(rule, oldest_first, TRIALS, OneIn(3));
     expect_frequency(
         "each of the 2 remaining messages is equally likely to be returned next",
-        swapped,
-        trials,
-        2,
+        newest_second,
+        oldest_first,
+        OneIn(2),
     );
 }
 
@@ -199,8 +217,11 @@ fn part_a_reordering_returns_each_message_equally_likely() {
 #[test]
 fn part_a_delaying_says_null_as_often_as_it_is_told() {
     const TRIALS: u64 = 10_000;
+    let seed = 1;
+    // The bound is never reached, and a message is always waiting, so only chance causes a null.
+    let max_nulls = u32::MAX;
     let nulls = |chance| {
-        let mut buffer = Delaying::new(1, chance, u32::MAX, Fifo::new());
+        let mut buffer = Delaying::new(seed, chance, max_nulls, Fifo::new());
         for message in 0..TRIALS {
             buffer.send(P, message);
         }
@@ -212,19 +233,20 @@ fn part_a_delaying_says_null_as_often_as_it_is_told() {
         }
         nulls
     };
+
     let rule = "with probability 0, recv never returns null while a message is waiting";
     expect_with(rule, 0, nulls(Chance::NEVER), |count| format!("nulls in {TRIALS} calls: {count}"));
     expect_frequency(
         "with probability 20%, about 20% of the calls return null",
         nulls(Chance::percent(20)),
         TRIALS,
-        5,
+        OneIn(5),
     );
     expect_frequency(
         "with probability 50%, about 50% of the calls return null",
         nulls(Chance::percent(50)),
         TRIALS,
-        2,
+        OneIn(2),
     );
 }
 
@@ -233,7 +255,10 @@ fn part_a_delaying_says_null_as_often_as_it_is_told() {
 fn part_a_delaying_says_null_only_so_often() {
     for max_nulls in [0, 1, 4] {
         let make = |seed| Delaying::new(seed, Chance::percent(60), max_nulls, Fifo::new());
-        let seen = check_invariants(promise(max_nulls.into(), 0), make);
+        let promise = Promise { most_nulls: max_nulls.into(), most_overtaken: 0 };
+
+        let seen = check_invariants(promise, make);
+
         let rule = "with some seed, recv returns null as often in a row as the bound allows";
         expect_with(rule, max_nulls.into(), seen.nulls, longest_null_run);
     }
@@ -243,15 +268,20 @@ fn part_a_delaying_says_null_only_so_often() {
 /// calls could starve another receiver.
 #[test]
 fn part_a_delaying_counts_the_nulls_of_each_reader() {
-    let mut buffer = Delaying::new(1, Chance::ALWAYS, 2, Fifo::new());
+    // This buffer returns null whenever its bound allows, so each message arrives in the third call.
+    let seed = 1;
+    let max_nulls = 2;
+    let mut buffer = Delaying::new(seed, Chance::ALWAYS, max_nulls, Fifo::new());
     buffer.send(P, 1);
     buffer.send(Q, 2);
+
     let rule = "(A3) each receiver has its own count of consecutive nulls (the bound is 2)";
     for (call, expected) in (1..).zip([(None, None), (None, None), (Some(1), Some(2))]) {
         expect_with(rule, expected, (buffer.recv(P), buffer.recv(Q)), |(p, q)| {
             format!("call {call} returns {p:?} for {P} and {q:?} for {Q}")
         });
     }
+
     buffer.send(P, 3);
     let rule = "(A3) the count of nulls restarts after each message (the bound is 2)";
     expect_recv(rule, &mut buffer, P, &[None, None, Some(3)]);
@@ -265,7 +295,7 @@ fn part_a_delaying_counts_the_nulls_of_each_reader() {
     // A message that is returned below the bound restarts the count too. The count is therefore 1 after a
     // message and one null, and the next call returns null with the usual probability.
     const CALLS: usize = 10_000;
-    let mut buffer = Delaying::new(1, Chance::percent(50), 2, Fifo::new());
+    let mut buffer = Delaying::new(seed, Chance::percent(50), max_nulls, Fifo::new());
     for message in 0..CALLS as u64 {
         buffer.send(P, message);
     }
@@ -277,18 +307,25 @@ fn part_a_delaying_counts_the_nulls_of_each_reader() {
             second_nulls += u64::from(next.is_none());
         }
     }
+
     let rule = "every message restarts the count, so with probability 50% and a bound of 2, a second null follows half of the first nulls";
-    expect_frequency(rule, second_nulls, first_nulls, 2);
+    expect_frequency(rule, second_nulls, first_nulls, OneIn(2));
 }
 
 /// A delaying buffer that wraps a reordering buffer respects both bounds, for 1,000 seeds.
 #[test]
 fn part_a_buffers_stand_on_each_other() {
-    let make = |seed| Delaying::new(seed, Chance::percent(30), 3, Reordering::new(seed, 5));
-    let seen = check_invariants(promise(3, 5), make);
+    let max_nulls = 3;
+    let max_overtakes = 5;
+    let make =
+        |seed| Delaying::new(seed, Chance::percent(30), max_nulls, Reordering::new(seed, max_overtakes));
+    let promise = Promise { most_nulls: max_nulls.into(), most_overtaken: max_overtakes.into() };
+
+    let seen = check_invariants(promise, make);
+
     expect(
         "stacked buffers reach both the delay bound and the reordering bound",
-        Seen { nulls: 3, overtaken: 5 },
+        Seen { nulls: promise.most_nulls, overtaken: promise.most_overtaken },
         seen,
     );
 }
@@ -317,6 +354,7 @@ fn times_us() -> Vec<u64> {
 fn part_a_a_hub_of_your_own_delivers_everything_in_time() {
     for seed in 0..100 {
         for (at_us, delays_us, held) in routed(seed, &times_us()) {
+            // `delays_us` has one entry per copy. `held` means that a copy has no delivery time.
             let is_valid = delays_us.len() == 1 && delays_us[0] <= LONGEST_US && !held;
             assert!(
                 is_valid,
@@ -424,19 +462,27 @@ fn expect_one_leader<B: Buffer<(NodeId, Candidate)>>(what: &str, make: impl Fn(u
 
 /// Runs the same leader election protocol over every buffer of Part A, and in the simulator with your network
 /// model, `Own`.
+///
+/// Five nodes on a ring each have a number, and only the node with the highest number may become the leader.
 #[test]
 fn part_a_one_protocol_runs_over_every_buffer() {
+    let max_overtakes = 4;
+    let max_nulls = 20;
     expect_one_leader("Fifo", |_| Fifo::new());
-    expect_one_leader("Reordering", |seed| Reordering::new(seed, 4));
+    expect_one_leader("Reordering", |seed| Reordering::new(seed, max_overtakes));
     expect_one_leader("Delaying", |seed| {
-        Delaying::new(seed, Chance::percent(50), 20, Reordering::new(seed, 4))
+        Delaying::new(seed, Chance::percent(50), max_nulls, Reordering::new(seed, max_overtakes))
     });
     expect_one_leader("your hub", |seed| HubBuffer::new(seed, Own));
-    let mut sim = Sim::new(7, &ring()).with_hub(Own);
+
+    let seed = 7;
+    let mut sim = Sim::new(seed, &ring()).with_hub(Own);
     sim.run_for(Duration::from_secs(10));
+
+    let highest_number = 50;
     let leaders: Vec<u64> = sim.outputs().iter().map(|timed| timed.output).collect();
     let rule = "the ring election elects exactly one leader in the simulator, over your hub";
-    expect_with(rule, vec![50], leaders, |leaders| {
+    expect_with(rule, vec![highest_number], leaders, |leaders| {
         format!("numbers of the leaders: {}", list(leaders, "none"))
     });
 }

@@ -56,18 +56,18 @@ fn segment(number: u32, bytes: &str) -> Message {
     Message::Segment { number, last: true, bytes: bytes.as_bytes().to_vec() }
 }
 
-/// Passes `segment` to the receiver. Checks that it replies with one `Ack` with the fields `(of, next)`, and
-/// that it delivers the messages `delivered`.
+/// The receiver's reaction to one segment: the fields of its `Ack`, and the messages that it delivers.
+struct Reply<'a> {
+    of: u32,
+    next: u32,
+    delivers: &'a [&'a str],
+}
+
+/// Passes `segment` to the receiver. Checks that it sends one `Ack`, and reacts as `reply` describes.
 #[track_caller]
-fn expect_reply(
-    rule: &str,
-    receiver: &mut Solo<Node>,
-    segment: Message,
-    ack: (u32, u32),
-    delivered: &[&str],
-) {
+fn expect_reply(rule: &str, receiver: &mut Solo<Node>, segment: Message, reply: Reply<'_>) {
     let got = feed(receiver, segment);
-    let expected = (vec![ack], delivered.iter().map(ToString::to_string).collect());
+    let expected = (vec![(reply.of, reply.next)], reply.delivers.iter().map(ToString::to_string).collect());
     expect_with(rule, expected, got, |(acks, delivered)| {
         let acks = list(acks.iter().map(|(of, next)| format!("Ack of={of} next={next}")), "nothing");
         format!(
@@ -103,40 +103,56 @@ fn part_b_a_receiver_is_silent_until_something_comes() {
     expect_no_timers(rule, &receiver);
 }
 
+/// Counting forward from `from` by `by` leads to `to`, if there are `numbers` sequence numbers.
+struct Hop {
+    from: u32,
+    by: u32,
+    to: u32,
+    numbers: u32,
+}
+
+/// Checks that `after` computes `to` from the other fields.
 #[track_caller]
-fn expect_after(number: u32, by: u32, numbers: u32, expected: u32) {
+fn expect_after(Hop { from, by, to, numbers }: Hop) {
     let rule = "`after` counts forward and wraps around, without overflow";
-    expect_with(rule, expected, after(number, by, numbers), |result| {
-        format!("after({number}, {by}, {numbers}) = {result}")
+    expect_with(rule, to, after(from, by, numbers), |result| {
+        format!("after({from}, {by}, {numbers}) = {result}")
     });
 }
 
+/// Checks that `distance` computes `by` from the other fields.
 #[track_caller]
-fn expect_distance(from: u32, to: u32, numbers: u32, expected: u32) {
+fn expect_distance(Hop { from, by, to, numbers }: Hop) {
     let rule = "`distance` is the inverse of `after`: it counts forward and wraps around, without overflow";
-    expect_with(rule, expected, distance(from, to, numbers), |result| {
+    expect_with(rule, by, distance(from, to, numbers), |result| {
         format!("distance({from}, {to}, {numbers}) = {result}")
     });
 }
 
-/// The addition and the distance of sequence numbers wrap around correctly.
+/// Sequence numbers wrap around: with 10 of them, 0 follows 9. `after` must compute where each `Hop` ends
+/// (`to`), and `distance` how long it is (`by`).
 #[test]
 fn part_b_numbers_wrap_around() {
-    expect_after(9, 1, 10, 0);
-    expect_after(8, 3, 10, 1);
-    expect_after(5, 0, 10, 5);
-    expect_distance(2, 5, 10, 3);
-    expect_distance(8, 1, 10, 3);
-    expect_distance(5, 2, 10, 7);
-    expect_distance(7, 7, 10, 0);
-    expect_after(u32::MAX - 1, 2, u32::MAX, 1);
-    expect_distance(u32::MAX - 1, 1, u32::MAX, 2);
-    expect_after(u32::MAX - 1, u32::MAX - 1, u32::MAX, u32::MAX - 2);
-    expect_distance(0, u32::MAX - 1, u32::MAX, u32::MAX - 1);
+    expect_after(Hop { from: 9, by: 1, to: 0, numbers: 10 });
+    expect_after(Hop { from: 8, by: 3, to: 1, numbers: 10 });
+    expect_after(Hop { from: 5, by: 0, to: 5, numbers: 10 });
+
+    expect_distance(Hop { from: 2, by: 3, to: 5, numbers: 10 });
+    expect_distance(Hop { from: 8, by: 3, to: 1, numbers: 10 });
+    expect_distance(Hop { from: 5, by: 7, to: 2, numbers: 10 });
+    expect_distance(Hop { from: 7, by: 0, to: 7, numbers: 10 });
+
+    // With this many sequence numbers, a plain sum overflows.
+    expect_after(Hop { from: u32::MAX - 1, by: 2, to: 1, numbers: u32::MAX });
+    expect_distance(Hop { from: u32::MAX - 1, by: 2, to: 1, numbers: u32::MAX });
+    expect_after(Hop { from: u32::MAX - 1, by: u32::MAX - 1, to: u32::MAX - 2, numbers: u32::MAX });
+    expect_distance(Hop { from: 0, by: u32::MAX - 1, to: u32::MAX - 1, numbers: u32::MAX });
+
     for numbers in 2..20 {
         for from in 0..numbers {
             for by in 0..numbers {
-                expect_distance(from, after(from, by, numbers), numbers, by);
+                let to = after(from, by, numbers);
+                expect_distance(Hop { from, by, to, numbers });
             }
         }
     }
@@ -149,6 +165,7 @@ fn part_b_cuts_and_joins() {
         let message: Vec<u8> = (0..length as u8).collect();
         for max_len in [1, 2, 7, 50] {
             let fragments = cut(&message, max_len);
+
             let lengths: Vec<usize> = fragments.iter().map(Vec::len).collect();
             let count = length.div_ceil(max_len).max(1);
             require(
@@ -163,27 +180,33 @@ fn part_b_cuts_and_joins() {
                 format!("fragments of length {max_len}, followed by the rest"),
                 format!("fragment lengths: {lengths:?}"),
             );
+
             let describe = |result: &Option<Vec<u8>>| format!("join returns {result:?}");
             let mut joiner = Joiner::default();
             // Join twice, to check that one message leaves nothing behind for the next.
             for _ in 0..2 {
-                let (last, first) = fragments.split_last().expect("there is at least one fragment");
-                for part in first {
+                let (last, earlier) = fragments.split_last().expect("there is at least one fragment");
+                for part in earlier {
+                    let is_last = false;
                     expect_with(
                         "a message is incomplete before its last fragment",
                         None,
-                        joiner.join(part, false),
+                        joiner.join(part, is_last),
                         describe,
                     );
                 }
+
+                let is_last = true;
                 let rule = "joining the fragments restores the original message";
-                expect_with(rule, Some(message.clone()), joiner.join(last, true), describe);
+                expect_with(rule, Some(message.clone()), joiner.join(last, is_last), describe);
             }
         }
     }
 }
 
 /// The sender starts with one full window whose sequence numbers wrap around, and sets its timer.
+///
+/// The window holds 4 segments of up to 2 bytes. There are 10 sequence numbers, and the first is 8.
 #[test]
 fn part_b_sends_a_window_and_waits() {
     // The first two messages fill the window with the fragments "ab", "c", "de" and "f".
@@ -193,6 +216,7 @@ fn part_b_sends_a_window_and_waits() {
         &sent,
         &[8, 9, 0, 1],
     );
+
     let parts: Vec<(bool, String)> = sent
         .iter()
         .filter_map(|sent| match &sent.message {
@@ -210,10 +234,11 @@ fn part_b_sends_a_window_and_waits() {
         parts,
         |parts| list(parts.iter().map(|(last, bytes)| format!("{bytes:?} (last={last})")), "no segment"),
     );
+
     let timers: Vec<_> = sender.timers().map(|(timer, after)| (timer.clone(), after)).collect();
     expect_with(
         "the retransmission timer starts with the initial timeout",
-        vec![(Timer::Resend, ms(10))],
+        vec![(Timer::Resend, SETTINGS.resend)],
         timers,
         |timers| {
             list(timers.iter().map(|(timer, after)| format!("timer {timer:?} in {after:?}")), "no timer")
@@ -228,16 +253,21 @@ fn part_b_sends_a_window_and_waits() {
 }
 
 /// A cumulative acknowledgment slides the window, and new segments fill it.
+///
+/// The window holds 4 segments, and their sequence numbers are 8, 9, 0, 1, 2 and so on.
 #[test]
 fn part_b_an_acknowledgement_makes_room() {
+    // Segments 8, 9, 0 and 1 are in flight, and "e" and "f" wait for room.
     let (mut sender, _) = sender(&["a", "b", "c", "d", "e", "f"]);
+
     let sent = sender.receive(RECEIVER, Message::Ack { of: 8, next: 9 });
     expect_segments("(B2) acknowledging one segment lets the sender send one more", &sent, &[2]);
+
     let sent = sender.receive(RECEIVER, Message::Ack { of: 0, next: 1 });
     // The window now has 2 free slots, but only one message is left.
     expect_segments("`next` acknowledges all segments before it", &sent, &[3]);
 
-    // The acknowledgments arrive while the timer is running.
+    // The acknowledgments arrive while the timer is running, with segments 8, 9 and 0 in flight.
     let elapsed = ms(3);
     let (mut sender, _) = self::sender(&["a", "b", "c"]);
     sender.advance(elapsed);
@@ -254,11 +284,15 @@ fn part_b_an_acknowledgement_makes_room() {
 }
 
 /// Stale acknowledgments, and those for segments that were never sent, have no effect.
+///
+/// The window holds 4 segments, and their sequence numbers are 8, 9, 0, 1, 2 and so on.
 #[test]
 fn part_b_an_old_acknowledgement_changes_nothing() {
     let (mut sender, _) = sender(&["a", "b", "c", "d", "e", "f", "g", "h"]);
+    // This acknowledges segments 8, 9 and 0, so the three stale ones below report nothing new.
     sender.receive(RECEIVER, Message::Ack { of: 0, next: 1 });
     let before = sender.process().clone();
+
     let stale = "a stale acknowledgment changes nothing";
     // Segments 1 to 4 are in flight, so segment 6 has never been sent.
     let unsent = "an acknowledgment of segments that were never sent changes nothing";
@@ -279,16 +313,20 @@ fn part_b_an_old_acknowledgement_changes_nothing() {
 }
 
 /// Only unacknowledged segments are retransmitted, with their original contents.
+///
+/// The messages "a" to "d" are in flight as segments 8, 9, 0 and 1.
 #[test]
 fn part_b_sends_again_what_has_not_come() {
     let (mut sender, _) = sender(&["a", "b", "c", "d"]);
     // Segments 9 and 1 have arrived, but 8 and 0 have not.
     sender.receive(RECEIVER, Message::Ack { of: 9, next: 8 });
     sender.receive(RECEIVER, Message::Ack { of: 1, next: 8 });
+
     let (_, sent) = sender.fire_next_timer().expect("the retransmission timer should be set");
     expect_segments("the sender retransmits exactly the unacknowledged segments", &sent, &[8, 0]);
     expect("a retransmitted segment equals the original", segment(0, "c"), sent[1].message.clone());
 
+    // Segment 8 arrives, so the window moves past 8 and 9.
     sender.receive(RECEIVER, Message::Ack { of: 8, next: 0 });
     let (_, sent) = sender.fire_next_timer().expect("the retransmission timer should be set");
     expect_segments("a selective acknowledgment still counts after the window has moved", &sent, &[0]);
@@ -301,6 +339,8 @@ fn part_b_sends_again_what_has_not_come() {
 }
 
 /// The timeout doubles up to its maximum, and is reset when the window moves.
+///
+/// The initial timeout is 10 ms, and the maximum is 50 ms. The sequence numbers are 8, 9, 0, 1 and so on.
 #[test]
 fn part_b_waits_longer_each_time() {
     let (mut sender, _) = sender(&["a", "b", "c"]);
@@ -309,21 +349,31 @@ fn part_b_waits_longer_each_time() {
         timeouts.extend(sender.timers().map(|(_, after)| after));
         sender.fire_next_timer();
     }
+
     let describe = |timeouts: &Vec<Duration>| format!("timeouts: {timeouts:?}");
     let rule = "the timeout doubles with each retransmission, up to the maximum";
     expect_with(rule, [10, 20, 40, 50, 50].map(ms).to_vec(), timeouts, describe);
+
+    // Segment 0 arrives, but the oldest segment, 8, is still missing.
     sender.receive(RECEIVER, Message::Ack { of: 0, next: 8 });
     let rule = "an acknowledgment that does not move the window leaves the timeout unchanged";
-    expect_timers(rule, &sender, &[(Timer::Resend, ms(50))]);
+    expect_timers(rule, &sender, &[(Timer::Resend, SETTINGS.longest)]);
     sender.fire_next_timer();
-    expect_timers(rule, &sender, &[(Timer::Resend, ms(50))]);
+    expect_timers(rule, &sender, &[(Timer::Resend, SETTINGS.longest)]);
+
+    // Segment 8 arrives, so the window moves.
     sender.receive(RECEIVER, Message::Ack { of: 8, next: 9 });
     let timeouts: Vec<_> = sender.timers().map(|(_, after)| after).collect();
-    expect_with("progress resets the timeout to its initial value", vec![ms(10)], timeouts, describe);
+    expect_with(
+        "progress resets the timeout to its initial value",
+        vec![SETTINGS.resend],
+        timeouts,
+        describe,
+    );
 
     sender.fire_next_timer();
     let rule = "after progress, the timeout doubles from its initial value again";
-    expect_timers(rule, &sender, &[(Timer::Resend, ms(20))]);
+    expect_timers(rule, &sender, &[(Timer::Resend, SETTINGS.resend * 2)]);
 
     // One acknowledgment empties the window after a backoff, and the fifth message enters it.
     let (mut sender, _) = self::sender(&["a", "b", "c", "d", "e"]);
@@ -339,61 +389,90 @@ fn part_b_waits_longer_each_time() {
 #[test]
 fn part_b_falls_silent_when_everything_has_come() {
     let (mut sender, _) = sender(&["a", "b"]);
+
+    // The two messages are segments 8 and 9. The numbers wrap around after 9, so `next: 0` covers both.
     sender.receive(RECEIVER, Message::Ack { of: 9, next: 0 });
+
     expect_no_timers("the timer is canceled once every segment is acknowledged", &sender);
 }
 
 /// Out-of-order segments are buffered until the gap before them is filled.
+///
+/// The sequence numbers start at 8 and wrap around after 9. The first three segments, 8, 9 and 0, arrive in
+/// reverse order.
 #[test]
 fn part_b_hands_on_in_order() {
     let mut receiver = receiver();
+
     let rule = "(B1) out-of-order segments are buffered until the gap before them is filled";
-    expect_reply(rule, &mut receiver, segment(0, "c"), (0, 8), &[]);
-    expect_reply(rule, &mut receiver, segment(9, "b"), (9, 8), &[]);
-    expect_reply(rule, &mut receiver, segment(8, "a"), (8, 1), &["a", "b", "c"]);
+    expect_reply(rule, &mut receiver, segment(0, "c"), Reply { of: 0, next: 8, delivers: &[] });
+    expect_reply(rule, &mut receiver, segment(9, "b"), Reply { of: 9, next: 8, delivers: &[] });
+    expect_reply(rule, &mut receiver, segment(8, "a"), Reply { of: 8, next: 1, delivers: &["a", "b", "c"] });
 
     let rule = "`delivered` counts every message, even if one segment releases several";
     expect(rule, View::Receiver { next: 1, early: 0, delivered: 3 }, receiver.process().view());
 }
 
 /// A duplicate segment is discarded, but acknowledged.
+///
+/// The window holds 4 segments, and their sequence numbers are 8, 9, 0, 1, 2 and so on.
 #[test]
 fn part_b_takes_each_segment_once() {
     let mut receiver = receiver();
     feed(&mut receiver, segment(8, "a"));
+
     let rule = "(B1) a duplicate is discarded but acknowledged, because the first Ack may have been lost";
-    expect_reply(rule, &mut receiver, segment(8, "a"), (8, 9), &[]);
-    expect_reply(rule, &mut receiver, segment(0, "c"), (0, 9), &[]);
-    expect_reply(rule, &mut receiver, segment(0, "c"), (0, 9), &[]);
-    expect_reply(EXACTLY_ONCE, &mut receiver, segment(9, "b"), (9, 1), &["b", "c"]);
+    expect_reply(rule, &mut receiver, segment(8, "a"), Reply { of: 8, next: 9, delivers: &[] });
+
+    // Segment 0 arrives twice while segment 9 is missing.
+    expect_reply(rule, &mut receiver, segment(0, "c"), Reply { of: 0, next: 9, delivers: &[] });
+    expect_reply(rule, &mut receiver, segment(0, "c"), Reply { of: 0, next: 9, delivers: &[] });
+    expect_reply(
+        EXACTLY_ONCE,
+        &mut receiver,
+        segment(9, "b"),
+        Reply { of: 9, next: 1, delivers: &["b", "c"] },
+    );
 
     // The window now covers the numbers 1 to 4.
     let rule = "(B1) a segment just outside the receive window is an old duplicate, and is discarded";
-    expect_reply(rule, &mut receiver, segment(5, "old"), (5, 1), &[]);
+    expect_reply(rule, &mut receiver, segment(5, "old"), Reply { of: 5, next: 1, delivers: &[] });
     for (number, text) in [(1, "d"), (2, "e"), (3, "f"), (4, "g")] {
-        expect_reply(rule, &mut receiver, segment(number, text), (number, number + 1), &[text]);
+        expect_reply(
+            rule,
+            &mut receiver,
+            segment(number, text),
+            Reply { of: number, next: number + 1, delivers: &[text] },
+        );
     }
 }
 
 /// Fragments are joined in sequence number order, regardless of their arrival order.
+///
+/// The messages "abc" and "def" have two fragments each, in segments 8, 9, 0 and 1. Segment 0 overtakes
+/// segment 9.
 #[test]
 fn part_b_joins_what_it_hands_on() {
     let mut receiver = receiver();
-    let part = |number, last, bytes: &str| Message::Segment { number, last, bytes: bytes.into() };
+    let ab = Message::Segment { number: 8, last: false, bytes: "ab".into() };
+    let c = Message::Segment { number: 9, last: true, bytes: "c".into() };
+    let de = Message::Segment { number: 0, last: false, bytes: "de".into() };
+    let f = Message::Segment { number: 1, last: true, bytes: "f".into() };
+
     let rule = "a message is delivered only with its last fragment";
-    expect_reply(rule, &mut receiver, part(8, false, "ab"), (8, 9), &[]);
-    feed(&mut receiver, part(0, false, "de"));
+    expect_reply(rule, &mut receiver, ab, Reply { of: 8, next: 9, delivers: &[] });
+
+    feed(&mut receiver, de);
     let rule = "fragments are joined in sequence number order";
-    expect_reply(rule, &mut receiver, part(9, true, "c"), (9, 1), &["abc"]);
+    expect_reply(rule, &mut receiver, c, Reply { of: 9, next: 1, delivers: &["abc"] });
     let rule = "a message contains no bytes of the previous message";
-    expect_reply(rule, &mut receiver, part(1, true, "f"), (1, 2), &["def"]);
+    expect_reply(rule, &mut receiver, f, Reply { of: 1, next: 2, delivers: &["def"] });
 
     expect_reply(
         "an empty message is delivered like any other",
         &mut receiver,
         segment(2, ""),
-        (2, 3),
-        &[""],
+        Reply { of: 2, next: 3, delivers: &[""] },
     );
     let rule = "`delivered` counts complete messages, and not their fragments";
     expect(rule, View::Receiver { next: 3, early: 0, delivered: 3 }, receiver.process().view());
@@ -408,8 +487,10 @@ fn every_schedule(numbers: u32, window: Option<u32>) -> Answer {
 /// In every schedule of 5 messages on lossy FIFO links, each is delivered exactly once and in order.
 #[test]
 fn part_b_no_schedule_breaks_a_tiny_link() {
+    // Without a window of its own, the link uses your `largest_window` for its 2 to 5 sequence numbers.
+    let window = None;
     for numbers in 2..=5 {
-        expect_verified(&every_schedule(numbers, None));
+        expect_verified(&every_schedule(numbers, window));
     }
 }
 

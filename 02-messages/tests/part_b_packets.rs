@@ -42,17 +42,25 @@ enum End {
 #[test]
 fn part_b_carries_real_packets() {
     let file: Vec<u8> = (0..200_000_u32).flat_map(|number| number.to_be_bytes()).collect();
+
     // The receiver lingers until the test stops it, so the sender gets its last acknowledgment on a machine of
     // any speed. The timeouts apply only while the transfer makes no progress at all.
+    let timeout_s = "20";
+    let linger_ms = "20000";
     let mut receiver =
-        ChildGuard::new(link(&["receive", "--timeout", "20", "--linger", "20000"]).spawn().unwrap());
+        ChildGuard::new(link(&["receive", "--timeout", timeout_s, "--linger", linger_ms]).spawn().unwrap());
     let mut errors = BufReader::new(receiver.stderr.take().expect("stderr is piped"));
     let mut line = String::new();
     errors.read_line(&mut line).unwrap();
     let address =
         line.trim().strip_prefix("listening on ").expect("the receiver prints its address").to_string();
-    // The receiver must not adopt the source of a stray acknowledgment as its sender.
-    UdpSocket::bind("127.0.0.1:0").unwrap().send_to(&[1, 0, 0], &address).unwrap();
+
+    // The receiver must not adopt the source of a stray acknowledgment as its sender. The bytes are the
+    // index of the variant `Ack`, followed by `of` and `next`.
+    let stray_ack = [1, 0, 0];
+    UdpSocket::bind("127.0.0.1:0").unwrap().send_to(&stray_ack, &address).unwrap();
+
+    // One thread collects the output of the receiver, and another waits for the sender to exit.
     let mut out = receiver.stdout.take().expect("stdout is piped");
     let length = file.len() as u64;
     let (output_ended, first_end) = channel();
@@ -67,7 +75,8 @@ fn part_b_carries_real_packets() {
             result.map(|_| (received, out))
         })
         .unwrap();
-    let mut sender = ChildGuard::new(link(&["send", &address, "--timeout", "20"]).spawn().unwrap());
+
+    let mut sender = ChildGuard::new(link(&["send", &address, "--timeout", timeout_s]).spawn().unwrap());
     sender.stdin.take().expect("stdin is piped").write_all(&file).unwrap();
     let stderr = sender.stderr.take().expect("stderr is piped");
     let stderr = std::thread::Builder::new()
@@ -77,12 +86,14 @@ fn part_b_carries_real_packets() {
             text
         })
         .unwrap();
+
     let rule = "the sender exits once all data is acknowledged";
     // If the receiver has failed, the sender would wait for it until its timeout.
     if first_end.recv() == Ok(End::IncompleteOutput) {
         expect_success(rule, &mut receiver, &format!("of the receiver: {}", read_stderr(errors)));
     }
     expect_success(rule, &mut sender, &stderr.join().expect("the reading thread does not panic"));
+
     let (mut received, mut out) = received.join().expect("the reading thread does not panic").unwrap();
     drop(receiver);
     out.read_to_end(&mut received).unwrap();

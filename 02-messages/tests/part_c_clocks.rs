@@ -126,11 +126,13 @@ fn part_c_a_vector_counts_what_happened_before() {
     }
 }
 
-/// For small clocks and timestamps, a receipt takes the maximum of each entry and counts as one more local event.
+/// Process Q receives a message, for every pair of vectors with entries from 0 to 2. The receipt takes the
+/// maximum of each entry, and counts as one more event of Q.
 #[test]
 fn part_c_a_receipt_knows_all_that_was_known_at_either_end() {
-    for local in vectors(3) {
-        for sent in vectors(3) {
+    let entries_below = 3;
+    for local in vectors(entries_below) {
+        for sent in vectors(entries_below) {
             // No message can depend on more events of its receiver than the receiver has had.
             if sent[Q.index()] > local[Q.index()] {
                 continue;
@@ -138,6 +140,7 @@ fn part_c_a_receipt_knows_all_that_was_known_at_either_end() {
 
             let mut clock = vector(local);
             clock.receive(Q, &vector(sent));
+
             let mut expected = [0, 1, 2].map(|process| local[process].max(sent[process]));
             expected[Q.index()] += 1;
             assert!(
@@ -173,17 +176,22 @@ fn part_c_vectors_compare_by_every_process() {
     }
 }
 
-/// Compares the timestamps of every pair of events with the actual happened-before relation.
+/// In 1,500 storms, a monitor compares the timestamps of every pair of events with the actual happened-before
+/// relation (C1 to C3). `reaching` lists the coverage goals, which some of the storms should reach.
 #[test]
 fn part_c_clocks_agree_with_what_happened_before_in_any_weather() {
     Campaign::new(this_test!())
         .seeds(1_500)
         .reaching(&[
             coverage_goal::CONCURRENT,
+            // Two concurrent events have different Lamport times.
             coverage_goal::ORDERED_THOUGH_CONCURRENT,
+            // Two events have the same Lamport time.
             coverage_goal::TIE,
+            // A message's timestamp is ahead of the receiver's clock, and another is not.
             coverage_goal::AHEAD,
             coverage_goal::BEHIND,
+            // An event depends on another through a third process.
             coverage_goal::HEARSAY,
         ])
         .firing(&["drop", "duplicate", "reorder", "partition", "late", "replay", "pause", "clock"])
@@ -196,6 +204,9 @@ fn part_c_no_schedule_of_three_processes_breaks_the_clock_conditions() {
     let roles = Roles::small();
     let bounds = roles.bounds();
     let answer = roles.question(&bounds).check("02-messages", &format!("{roles}; {bounds}"));
+
     expect_verified(&answer);
-    expect_states_above(100, &answer);
+    // Processes that did almost nothing would pass too, so the search must have visited enough states.
+    let min_states = 100;
+    expect_states_above(min_states, &answer);
 }

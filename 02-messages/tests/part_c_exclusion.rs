@@ -23,19 +23,16 @@ use simnet::swarm::{NetworkConditions, Swarm};
 use simnet::{Campaign, Delay, NodeId, Observe, Random, Sim, Solo, Trial, this_test};
 use std::time::Duration;
 
+const P1: NodeId = NodeId(0);
 /// The process under test, `p2`. If requests have equal Lamport times, its request follows that of `p1` and
 /// precedes that of `p3`.
-const ME: NodeId = NodeId(1);
-const P: NodeId = NodeId(0);
-const R: NodeId = NodeId(2);
+const P2: NodeId = NodeId(1);
+const P3: NodeId = NodeId(2);
 
-fn process(wishes: u32) -> (Solo<Mutex>, Vec<Sent<Message>>) {
+/// Starts `p2`, which will request the resource `wishes` times.
+fn p2_with_requests(wishes: u32) -> (Solo<Mutex>, Vec<Sent<Message>>) {
     let pace = Pace { think: Duration::from_millis(5), hold: Duration::from_millis(5) };
-    Solo::start(ME, move || Mutex::new(vec![P, R], wishes, pace))
-}
-
-fn stamp(time: u64, process: NodeId) -> Stamp {
-    Stamp { time, process }
+    Solo::start(P2, move || Mutex::new(vec![P1, P3], wishes, pace))
 }
 
 fn describe(messages: &[(NodeId, Message)]) -> String {
@@ -59,8 +56,16 @@ fn request(solo: &mut Solo<Mutex>) -> (Stamp, Vec<Sent<Message>>) {
     (requests[0], sent)
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Outcome {
+    Granted,
+    Waiting,
+}
+
+/// Checks whether the process has been granted the resource since the previous check.
 #[track_caller]
-fn expect_granted(rule: &str, solo: &mut Solo<Mutex>, expected: bool) {
+fn expect_outcome(rule: &str, solo: &mut Solo<Mutex>, expected: Outcome) {
+    let expected = expected == Outcome::Granted;
     let granted = solo.take_outputs().iter().any(|output| matches!(output, Output::Granted(_)));
     let outcome = |granted| if granted { "the request is granted" } else { "the request is not granted" };
     let got = format!("{} (queue of p2: {})", outcome(granted), list(solo.process().view().queue, "empty"));
@@ -70,37 +75,43 @@ fn expect_granted(rule: &str, solo: &mut Solo<Mutex>, expected: bool) {
 /// A process that never wants the resource sends nothing.
 #[test]
 fn part_c_who_wants_nothing_asks_for_nothing() {
-    let (solo, sent) = process(0);
+    let (solo, sent) = p2_with_requests(0);
+
     let rule = "a process that does not want the resource stays idle";
     require(rule, sent.is_empty(), "no message", describe(&addressed(&sent)));
     expect_no_timers(rule, &solo);
 }
 
-/// Rule 1: a request goes to every other process with one timestamp, and is not granted before any reply.
+/// Rule 1: p2 requests the resource. The request goes to p1 and p3 with one timestamp, and is not granted
+/// before any reply.
 #[test]
 fn part_c_a_request_goes_to_all_others_under_one_stamp() {
-    let (mut solo, _) = process(1);
+    let (mut solo, _) = p2_with_requests(1);
+
     let (request, sent) = request(&mut solo);
+
     let rule = "rule 1: a request carries the ID of its process";
-    require(rule, request.process == ME, "a timestamp of p2", format!("timestamp {request}"));
+    require(rule, request.process == P2, "a timestamp of p2", format!("timestamp {request}"));
+
     let got = addressed(&sent);
-    let expected = [P, R].map(|to| (to, Message::Request(request)));
+    let expected = [P1, P3].map(|to| (to, Message::Request(request)));
     let rule = "rule 1: every other process receives the request, with the same timestamp";
     require(rule, got == expected, describe(&expected), describe(&got));
-    expect_granted("rule 5 (ii): no other process has sent a message yet", &mut solo, false);
+    expect_outcome("rule 5 (ii): no other process has sent a message yet", &mut solo, Outcome::Waiting);
 }
 
-/// Rule 2: the acknowledgment has a later timestamp, whether the requester's clock is ahead or behind.
+/// Rule 2: p2 receives requests from p1 and p3. Each acknowledgment has a later timestamp than the request,
+/// whether the requester's clock is ahead or behind.
 #[test]
 fn part_c_a_request_is_acknowledged_with_a_later_stamp() {
     // The clock of p1 is ahead of that of p2. After the first request, the clock of p3 is behind it.
-    let (mut solo, _) = process(0);
-    for request in [stamp(7, P), stamp(3, R)] {
+    let (mut solo, _) = p2_with_requests(0);
+    for request in [Stamp { time: 7, process: P1 }, Stamp { time: 3, process: P3 }] {
         let sent = solo.receive(request.process, Message::Request(request));
 
         let is_later = |sent: &Sent<Message>| {
             sent.to == request.process
-                && matches!(sent.message, Message::Acknowledge(at) if at > request && at.process == ME)
+                && matches!(sent.message, Message::Acknowledge(at) if at > request && at.process == P2)
         };
         require(
             "rule 2: a request is answered with one acknowledgment that has a later timestamp",
@@ -114,110 +125,136 @@ fn part_c_a_request_is_acknowledged_with_a_later_stamp() {
     }
 }
 
-/// Rule 5 (ii): every other process must send a later message. The same time with a lower process ID is not later.
+/// Rule 5 (ii): p2 requests the resource, and needs a later message from both p1 and p3. The same time with a
+/// lower process ID is not later.
 #[test]
 fn part_c_waits_until_all_others_were_heard_later_than_its_request() {
-    for (answers, silent) in [(R, P), (P, R)] {
-        let (mut solo, _) = process(1);
+    // A process advances its clock once to receive a request, and once more to acknowledge it.
+    let ack_ticks = 2;
+
+    // Only one of the other processes answers.
+    for (answers, silent) in [(P3, P1), (P1, P3)] {
+        let (mut solo, _) = p2_with_requests(1);
         let (mine, _) = request(&mut solo);
-        solo.receive(answers, Message::Acknowledge(stamp(mine.time + 2, answers)));
+        solo.receive(answers, Message::Acknowledge(Stamp { time: mine.time + ack_ticks, process: answers }));
         let rule = format!("rule 5 (ii): {} has not sent a message yet", process_name(silent));
-        expect_granted(&rule, &mut solo, false);
+        expect_outcome(&rule, &mut solo, Outcome::Waiting);
     }
 
     // p3 and then p1 hold the resource. The release of p1 has the same time as the request of p2 but a lower
     // process ID, so it precedes that request.
-    let (mut solo, _) = process(1);
-    solo.receive(P, Message::Request(stamp(4, P)));
-    solo.receive(R, Message::Request(stamp(1, R)));
-    solo.receive(R, Message::Release(stamp(10, R)));
-    let (mine, _) = request(&mut solo);
-    solo.receive(R, Message::Acknowledge(stamp(mine.time + 2, R)));
-    solo.receive(P, Message::Release(stamp(mine.time, P)));
-    let rule = "rule 5 (ii): the latest message from p1 precedes the request in the order ⇒";
-    expect_granted(rule, &mut solo, false);
-    solo.receive(P, Message::Acknowledge(stamp(mine.time + 2, P)));
-    let rule = "rule 5: the request is first in the queue, and p1 and p3 have sent later messages";
-    expect_granted(rule, &mut solo, true);
+    let (mut solo, _) = p2_with_requests(1);
+    solo.receive(P1, Message::Request(Stamp { time: 4, process: P1 }));
+    solo.receive(P3, Message::Request(Stamp { time: 1, process: P3 }));
+    solo.receive(P3, Message::Release(Stamp { time: 10, process: P3 }));
 
-    let (mut solo, _) = process(1);
     let (mine, _) = request(&mut solo);
-    solo.receive(P, Message::Acknowledge(stamp(mine.time + 2, P)));
-    solo.receive(R, Message::Request(stamp(mine.time, R)));
+    solo.receive(P3, Message::Acknowledge(Stamp { time: mine.time + ack_ticks, process: P3 }));
+    solo.receive(P1, Message::Release(Stamp { time: mine.time, process: P1 }));
+    let rule = "rule 5 (ii): the latest message from p1 precedes the request in the order ⇒";
+    expect_outcome(rule, &mut solo, Outcome::Waiting);
+
+    solo.receive(P1, Message::Acknowledge(Stamp { time: mine.time + ack_ticks, process: P1 }));
+    let rule = "rule 5: the request is first in the queue, and p1 and p3 have sent later messages";
+    expect_outcome(rule, &mut solo, Outcome::Granted);
+
+    // p3 sends no acknowledgment, but a request of its own that follows that of p2.
+    let (mut solo, _) = p2_with_requests(1);
+    let (mine, _) = request(&mut solo);
+    solo.receive(P1, Message::Acknowledge(Stamp { time: mine.time + ack_ticks, process: P1 }));
+    solo.receive(P3, Message::Request(Stamp { time: mine.time, process: P3 }));
     let rule =
         "rule 5 (ii): a message of any kind counts, and the same time with a higher process ID is later";
-    expect_granted(rule, &mut solo, true);
+    expect_outcome(rule, &mut solo, Outcome::Granted);
 }
 
-/// Rules 4 and 5 (i): the lower process ID wins a tie, and its release lets the next request proceed.
+/// Rules 4 and 5 (i): p2 and another process request the resource at the same Lamport time. The lower process
+/// ID wins the tie, and its release lets the next request proceed.
 #[test]
 fn part_c_waits_for_a_request_that_comes_before_its_own() {
     // With equal times, the request of p1 precedes that of p2, and the request of p3 follows it.
-    for (other, first) in [(P, false), (R, true)] {
-        let (mut solo, _) = process(1);
+    for (other, outcome) in [(P1, Outcome::Waiting), (P3, Outcome::Granted)] {
+        let (mut solo, _) = p2_with_requests(1);
         let (mine, _) = request(&mut solo);
-        solo.receive(other, Message::Request(stamp(mine.time, other)));
-        for process in [P, R] {
-            solo.receive(process, Message::Acknowledge(stamp(mine.time + 3, process)));
+        solo.receive(other, Message::Request(Stamp { time: mine.time, process: other }));
+
+        // Both acknowledgments are later than the request, so only the queue can make p2 wait.
+        let acknowledged_at = mine.time + 3;
+        for process in [P1, P3] {
+            solo.receive(process, Message::Acknowledge(Stamp { time: acknowledged_at, process }));
         }
-        expect_granted(
+        expect_outcome(
             "rule 5 (i): of two requests with the same time, that of the lower process ID is first",
             &mut solo,
-            first,
+            outcome,
         );
-        if !first {
-            solo.receive(other, Message::Release(stamp(mine.time + 9, other)));
-            expect_granted("rule 4: a release removes its sender's request from the queue", &mut solo, true);
+
+        if outcome == Outcome::Waiting {
+            let released_at = mine.time + 9;
+            solo.receive(other, Message::Release(Stamp { time: released_at, process: other }));
+            expect_outcome(
+                "rule 4: a release removes its sender's request from the queue",
+                &mut solo,
+                Outcome::Granted,
+            );
         }
     }
 
     // p1 and then p3 have held the resource, but the release of p3 arrives first.
-    let (mut solo, _) = process(1);
-    solo.receive(P, Message::Request(stamp(1, P)));
-    solo.receive(R, Message::Request(stamp(2, R)));
-    solo.receive(R, Message::Release(stamp(9, R)));
+    let (mut solo, _) = p2_with_requests(1);
+    let request_of_p1 = Stamp { time: 1, process: P1 };
+    solo.receive(P1, Message::Request(request_of_p1));
+    solo.receive(P3, Message::Request(Stamp { time: 2, process: P3 }));
+    solo.receive(P3, Message::Release(Stamp { time: 9, process: P3 }));
+
     let rule = "rule 4: a release removes only its sender's request, even if that is not first in the queue";
     let queue = solo.process().view().queue;
     require(
         rule,
-        queue == [stamp(1, P)],
-        format!("queue: {}", stamp(1, P)),
+        queue == [request_of_p1],
+        format!("queue: {request_of_p1}"),
         format!("queue: {}", list(queue.iter(), "empty")),
     );
 }
 
-/// Rule 3: a release goes to every other process with a later timestamp, and the process can request again.
+/// Rule 3: p2 is granted the resource and releases it. The release goes to every other process with a later
+/// timestamp, and p2 can then be granted a second request.
 #[test]
 fn part_c_a_release_is_told_to_all_and_makes_room_in_the_queue() {
-    let (mut solo, _) = process(2);
+    let (mut solo, _) = p2_with_requests(2);
     let (first, _) = request(&mut solo);
-    for process in [P, R] {
-        solo.receive(process, Message::Acknowledge(stamp(first.time + 1, process)));
+    for process in [P1, P3] {
+        solo.receive(process, Message::Acknowledge(Stamp { time: first.time + 1, process }));
     }
-    expect_granted(
+    expect_outcome(
         "rule 5: the only request is granted once all others have acknowledged it",
         &mut solo,
-        true,
+        Outcome::Granted,
     );
+
     let (timer, sent) = solo.fire_next_timer().expect("the timer for the release should be set");
     expect("the next timer of the holder releases the resource", Timer::Done, timer);
     let receivers: Vec<NodeId> = sent
         .iter()
-        .filter(|sent| matches!(sent.message, Message::Release(at) if at > first && at.process == ME))
+        .filter(|sent| matches!(sent.message, Message::Release(at) if at > first && at.process == P2))
         .map(|sent| sent.to)
         .collect();
     let rule = "rule 3: every other process receives the release, with a later timestamp";
     let expected = format!("a Release to p1 and p3, with a timestamp of p2 after {first}");
-    require(rule, receivers == [P, R], expected, describe(&addressed(&sent)));
+    require(rule, receivers == [P1, P3], expected, describe(&addressed(&sent)));
     let rule = "rule 3: a process clears `mine` when it releases the resource";
     expect(rule, None, solo.process().view().mine);
 
     // The second request would wait forever if the first one were still in the queue.
     let (second, _) = request(&mut solo);
-    for process in [P, R] {
-        solo.receive(process, Message::Acknowledge(stamp(second.time + 1, process)));
+    for process in [P1, P3] {
+        solo.receive(process, Message::Acknowledge(Stamp { time: second.time + 1, process }));
     }
-    expect_granted("rule 3: a process removes its released request from its own queue", &mut solo, true);
+    expect_outcome(
+        "rule 3: a process removes its released request from its own queue",
+        &mut solo,
+        Outcome::Granted,
+    );
 }
 
 /// However 4 duplicated messages arrive, each is delivered once, in order, and as early as possible.
@@ -261,9 +298,13 @@ fn part_c_excludes_and_serves_everybody_in_any_weather_that_keeps_order() {
     Campaign::new(this_test!())
         .seeds(3_000)
         .reaching(&[
+            // Three processes want the resource at once.
             coverage_goal::CONTENDED,
+            // Two pending requests have the same Lamport time.
             coverage_goal::TIE,
+            // A later request with a smaller timestamp is granted first.
             coverage_goal::OVERTAKEN,
+            // A process makes a request after it has received another pending one.
             coverage_goal::KNOWING,
         ])
         .firing(&["pause", "clock"])
@@ -283,15 +324,18 @@ fn expect_no_reordering(sim: &mut Sim<Mutex>) {
 /// Each use of the resource costs a request, an acknowledgment and a release per other process.
 #[test]
 fn part_c_costs_three_messages_for_each_other_process() {
+    let uses_per_process = 3;
     for processes in 1..=5 {
-        let roles = Roles { processes, wishes: 3, ..Roles::default() };
+        let roles = Roles { processes, wishes: uses_per_process, ..Roles::default() };
         Campaign::new(this_test!()).seeds(20).run(|trial| {
             let test_case = TestCase::fault_free(roles.clone());
             let mut sim = test_case.begin(trial);
             sim.must_reach(LIVENESS, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
             sim.run_for(Duration::from_secs(1));
+
+            let messages_per_use = 3 * (processes - 1);
             let got = sim.tally().messages().count;
-            let expected = u64::from(3 * (processes - 1) * processes * 3);
+            let expected = u64::from(messages_per_use * processes * uses_per_process);
             assert!(
                 got == expected || sim.violation().is_some(),
                 "rule broken: each use of the resource costs 3(N − 1) messages\n  expected: {expected} messages, for N = {processes} and 3 uses per process\n  got: {got} messages"
@@ -312,7 +356,10 @@ const DELAYS: Delay = Delay::Uniform { min_us: 100, max_us: 20_000 };
 /// mutual exclusion on a reordering network, and are correct on that network with the `InOrder` layer.
 #[test]
 fn part_c_without_order_two_processes_hold_the_resource_at_once() {
+    // Three processes request the resource 3 times each, so that their requests often overlap.
     let roles = contended();
+
+    // On FIFO channels, every invariant holds.
     Campaign::new(this_test!()).seeds(300).run(|trial| {
         let mut sim = trial
             .sim(&roles.cluster())
@@ -323,6 +370,8 @@ fn part_c_without_order_two_processes_hold_the_resource_at_once() {
         sim.must_reach(LIVENESS, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
+
+    // The network reorders, but `carry` puts each process on top of `InOrder`, which restores the order.
     Campaign::new(this_test!()).seeds(300).firing(&["reorder"]).run(|trial| {
         let cluster = carry(&roles.cluster());
         let mut sim = trial
@@ -333,15 +382,19 @@ fn part_c_without_order_two_processes_hold_the_resource_at_once() {
         sim.must_reach(LIVENESS, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
+
+    // The network reorders, and nothing repairs that. `explore` collects the violations instead of failing.
     let reorder = Campaign::new(this_test!()).seeds(300).explore(|trial| {
         let mut sim =
             trial.sim(&roles.cluster()).with_hub(Reorder::new(DELAYS)).with_monitor(Exclusion::default());
         sim.run_for(Duration::from_secs(5));
         sim
     });
+
     let broken = reorder.by_rule();
-    // Require violating seeds only if all 300 seeds were run, because the user may have selected fewer.
+    // The reference solution must fail often enough to make the point. For yours, one seed is enough.
     let min = if coverage_is_required() { 30 } else { 1 };
+    // Require violating seeds only if all 300 seeds were run, because the user may have selected fewer.
     assert!(
         reorder.seeds < 300 || broken.get(EXCLUSION).is_some_and(|seeds| seeds.len() >= min),
         "rule broken: without FIFO channels, two processes can hold the resource at once\n  expected: at least {min} of 300 seeds violate (C4)\n  got: failing seeds by invariant: {broken:?}"
@@ -392,8 +445,11 @@ fn part_c_no_schedule_of_channels_put_in_order_breaks_exclusion() {
         .with_duplicates(Duplicates::AtMost(1))
         .with_order(Order::Any)
         .check("02-messages", &format!("{roles}, with the InOrder layer"));
+
     expect_verified(&answer);
-    expect_states_above(1_000, &answer);
+    // Processes that did almost nothing would pass too, so the search must have visited enough states.
+    let min_states = 1_000;
+    expect_states_above(min_states, &answer);
 }
 
 /// On FIFO channels, mutual exclusion holds in every schedule of 2 processes with 2 requests each.
@@ -402,6 +458,9 @@ fn part_c_no_schedule_of_two_processes_breaks_exclusion() {
     let roles = Roles::small();
     let bounds = roles.bounds();
     let answer = roles.question(&bounds).check("02-messages", &format!("{roles}; {bounds}"));
+
     expect_verified(&answer);
-    expect_states_above(100, &answer);
+    // Processes that did almost nothing would pass too, so the search must have visited enough states.
+    let min_states = 100;
+    expect_states_above(min_states, &answer);
 }

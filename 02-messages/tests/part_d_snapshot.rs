@@ -26,32 +26,40 @@ use simnet::swarm::{NetworkConditions, Swarm};
 use simnet::{Campaign, Delay, NodeId, Random, Solo, this_test};
 use std::time::Duration;
 
-const P: NodeId = NodeId(0);
-const ME: NodeId = NodeId(1);
-const R: NodeId = NodeId(2);
+const P1: NodeId = NodeId(0);
+const P2: NodeId = NodeId(1);
+const P3: NodeId = NodeId(2);
 
-/// Starts a branch with a balance of 100 that makes no transfers and initiates `snapshots` snapshots.
-fn branch(snapshots: u32) -> (Solo<Node<Bank>>, Vec<Sent<Message<Bank>>>) {
+// The first snapshot that each process initiates.
+const SNAPSHOT_OF_P1: SnapshotId = SnapshotId { initiator: P1, number: 1 };
+const SNAPSHOT_OF_P2: SnapshotId = SnapshotId { initiator: P2, number: 1 };
+const SNAPSHOT_OF_P3: SnapshotId = SnapshotId { initiator: P3, number: 1 };
+
+const INITIAL_BALANCE: u64 = 100;
+
+/// Starts the branch `p2`, which makes no transfers and initiates `snapshots` snapshots.
+fn p2_with_snapshots(snapshots: u32) -> (Solo<Node<Bank>>, Vec<Sent<Message<Bank>>>) {
     let pace = Pace { turn: Duration::from_millis(5), snapshot: Duration::from_millis(5) };
-    Solo::start(ME, move || Node::new(Bank::new(100, 0, 1), vec![P, R], Plan::Times(snapshots), pace))
-}
-
-fn snapshot_of(initiator: NodeId, number: u32) -> SnapshotId {
-    SnapshotId { initiator, number }
-}
-
-fn marker(initiator: NodeId, number: u32) -> Message<Bank> {
-    Message::Marker(snapshot_of(initiator, number))
+    Solo::start(P2, move || {
+        Node::new(Bank::new(INITIAL_BALANCE, 0, 1), vec![P1, P3], Plan::Times(snapshots), pace)
+    })
 }
 
 fn transfer(money: u64) -> Message<Bank> {
     Message::Basic { message: Transfer(money), clock: VectorClock::new(3) }
 }
 
-fn part(state: u64, from_p: &[u64], from_r: &[u64]) -> Part<Bank> {
+/// A recorded balance, and the amounts that were recorded in the channels from `p1` and `p3`.
+struct LocalSnapshot<'a> {
+    balance: u64,
+    from_p1: &'a [u64],
+    from_p3: &'a [u64],
+}
+
+fn part(LocalSnapshot { balance, from_p1, from_p3 }: LocalSnapshot<'_>) -> Part<Bank> {
     let channel =
         |from, money: &[u64]| Channel { from, messages: money.iter().copied().map(Transfer).collect() };
-    Part { state, channels: vec![channel(P, from_p), channel(R, from_r)] }
+    Part { state: balance, channels: vec![channel(P1, from_p1), channel(P3, from_p3)] }
 }
 
 fn describe_part(part: &Part<Bank>) -> String {
@@ -94,17 +102,18 @@ fn expect(rule: &str, sent: Vec<Sent<Message<Bank>>>, expected: &[(NodeId, Messa
     });
 }
 
-/// Checks that the only message sent is a `Report` of `part` for snapshot `number` of `to`.
+/// Checks that the only message sent is a `Report` of `part` to the initiator of `snapshot`.
 #[track_caller]
-fn expect_report(rule: &str, got: Vec<Sent<Message<Bank>>>, to: NodeId, number: u32, part: Part<Bank>) {
-    let report = Message::Report { snapshot: snapshot_of(to, number), part };
-    expect(rule, got, &[(to, report)]);
+fn expect_report(rule: &str, got: Vec<Sent<Message<Bank>>>, snapshot: SnapshotId, part: Part<Bank>) {
+    let initiator = snapshot.initiator;
+    expect(rule, got, &[(initiator, Message::Report { snapshot, part })]);
 }
 
 /// A process that initiates no snapshot stays idle, which shows that the setup works.
 #[test]
 fn part_d_without_snapshots_nothing_is_recorded() {
-    let (mut solo, sent) = branch(0);
+    let (mut solo, sent) = p2_with_snapshots(0);
+
     let rule = "a process that initiates no snapshot stays idle";
     expect(rule, sent, &[]);
     expect_no_timers(rule, &solo);
@@ -112,20 +121,26 @@ fn part_d_without_snapshots_nothing_is_recorded() {
     require(rule, outputs.is_empty(), "no output", describe_outputs(&outputs));
 }
 
-/// The marker-sending rule: an initiator records its state once, and sends exactly one marker per channel.
+/// The marker-sending rule: p2 initiates a snapshot. It records its state once, and sends exactly one marker
+/// each to p1 and p3.
 #[test]
 fn part_d_an_initiator_records_its_state_and_sends_a_marker_along_every_channel() {
-    let (mut solo, _) = branch(1);
+    let (mut solo, _) = p2_with_snapshots(1);
+
     let (timer, sent) = solo.fire_next_timer().expect("the snapshot timer should be set");
+
     simnet::rule::expect("the first timer of an initiator starts the snapshot", Timer::Snapshot, timer);
     expect(
         "the marker-sending rule: one marker is sent on each outgoing channel",
         sent,
-        &[(P, marker(ME, 1)), (R, marker(ME, 1))],
+        &[(P1, Message::Marker(SNAPSHOT_OF_P2)), (P3, Message::Marker(SNAPSHOT_OF_P2))],
     );
+
     let outputs = solo.take_outputs();
-    let recorded =
-        outputs.iter().filter(|output| matches!(output, Output::Recorded { state: 100, .. })).count();
+    let recorded = outputs
+        .iter()
+        .filter(|output| matches!(output, Output::Recorded { state: INITIAL_BALANCE, .. }))
+        .count();
     let rule = "(D3) an initiator records its own state once";
     require(
         rule,
@@ -135,95 +150,122 @@ fn part_d_an_initiator_records_its_state_and_sends_a_marker_along_every_channel(
     );
 }
 
-/// The marker-receiving rule: the first marker triggers the recording, and the last one triggers the report.
+/// The marker-receiving rule: p1 has initiated a snapshot. The first marker makes p2 record its state, and
+/// the last one makes it report to p1. No transfer arrives in between, so both channels are empty.
 #[test]
 fn part_d_the_first_marker_makes_a_process_record_and_pass_it_on() {
-    let (mut solo, _) = branch(0);
-    let sent = solo.receive(P, marker(P, 1));
+    let (mut solo, _) = p2_with_snapshots(0);
+
+    let sent = solo.receive(P1, Message::Marker(SNAPSHOT_OF_P1));
     expect(
         "the marker-receiving rule: on the first marker, a process sends a marker on every channel, including back to the sender",
         sent,
-        &[(P, marker(P, 1)), (R, marker(P, 1))],
+        &[(P1, Message::Marker(SNAPSHOT_OF_P1)), (P3, Message::Marker(SNAPSHOT_OF_P1))],
     );
-    let sent = solo.receive(R, marker(P, 1));
+
+    let sent = solo.receive(P3, Message::Marker(SNAPSHOT_OF_P1));
     let rule = "the marker-receiving rule: a later marker only closes its channel, and the last one triggers the report";
-    expect_report(rule, sent, P, 1, part(100, &[], &[]));
+    expect_report(
+        rule,
+        sent,
+        SNAPSHOT_OF_P1,
+        part(LocalSnapshot { balance: INITIAL_BALANCE, from_p1: &[], from_p3: &[] }),
+    );
 }
 
 /// A channel's state holds only the transfers that arrive after the recording and before the channel's marker.
 #[test]
 fn part_d_a_channel_holds_what_comes_between_the_recording_and_its_marker() {
-    let (mut solo, _) = branch(0);
+    let (mut solo, _) = p2_with_snapshots(0);
+
     // This transfer arrives before the process records its state, so it is part of the recorded balance.
-    solo.receive(R, transfer(1));
-    solo.receive(P, marker(P, 1));
-    // R sent these transfers before it recorded its state, and they arrive after this process recorded its
-    // own, so they belong to the recorded state of the channel from R.
-    solo.receive(R, transfer(20));
-    solo.receive(R, transfer(30));
-    // P sent this transfer after it recorded its state, so the transfer is not part of the snapshot.
-    solo.receive(P, transfer(7));
-    let sent = solo.receive(R, marker(P, 1));
+    solo.receive(P3, transfer(1));
+    solo.receive(P1, Message::Marker(SNAPSHOT_OF_P1));
+
+    // p3 sent these transfers before it recorded its state, and they arrive after this process recorded its
+    // own, so they belong to the recorded state of the channel from p3.
+    solo.receive(P3, transfer(20));
+    solo.receive(P3, transfer(30));
+
+    // p1 sent this transfer after it recorded its state, so the transfer is not part of the snapshot.
+    solo.receive(P1, transfer(7));
+
+    let sent = solo.receive(P3, Message::Marker(SNAPSHOT_OF_P1));
     expect_report(
         "(D2) a channel's state is the messages that arrive between the recording and the marker, in order",
         sent,
-        P,
-        1,
-        part(101, &[], &[20, 30]),
+        SNAPSHOT_OF_P1,
+        part(LocalSnapshot { balance: INITIAL_BALANCE + 1, from_p1: &[], from_p3: &[20, 30] }),
     );
+
     // The computation receives every transfer, whether or not it was recorded.
     let rule = "a snapshot does not affect the computation";
-    expect_with(rule, 158, solo.process().computation().state(), |balance| format!("balance {balance}"));
+    let balance = INITIAL_BALANCE + 1 + 20 + 30 + 7;
+    expect_with(rule, balance, solo.process().computation().state(), |balance| format!("balance {balance}"));
 }
 
-/// Two overlapping snapshots of different initiators record their channel states independently.
+/// p2 takes part in overlapping snapshots of p1 and p3, which must record their channel states independently.
 #[test]
 fn part_d_snapshots_under_way_at_once_do_not_mix() {
-    let (mut solo, _) = branch(0);
-    solo.receive(P, marker(P, 1));
-    solo.receive(R, transfer(10));
-    // R starts a second snapshot, while the first one is still recording the channel from R.
-    let sent = solo.receive(R, marker(R, 1));
-    expect("each snapshot has its own markers", sent, &[(P, marker(R, 1)), (R, marker(R, 1))]);
-    solo.receive(R, transfer(20));
-    solo.receive(P, transfer(5));
-    let sent = solo.receive(R, marker(P, 1));
+    let (mut solo, _) = p2_with_snapshots(0);
+    solo.receive(P1, Message::Marker(SNAPSHOT_OF_P1));
+    solo.receive(P3, transfer(10));
+
+    // p3 starts a second snapshot, while the first one is still recording the channel from p3.
+    let sent = solo.receive(P3, Message::Marker(SNAPSHOT_OF_P3));
+    expect(
+        "each snapshot has its own markers",
+        sent,
+        &[(P1, Message::Marker(SNAPSHOT_OF_P3)), (P3, Message::Marker(SNAPSHOT_OF_P3))],
+    );
+
+    solo.receive(P3, transfer(20));
+    solo.receive(P1, transfer(5));
+
+    // p1's snapshot had closed the channel from p1 before the 5 arrived.
+    let sent = solo.receive(P3, Message::Marker(SNAPSHOT_OF_P1));
     expect_report(
         "(D2) each snapshot records a channel until that snapshot's own marker arrives on it",
         sent,
-        P,
-        1,
-        part(100, &[], &[10, 20]),
+        SNAPSHOT_OF_P1,
+        part(LocalSnapshot { balance: INITIAL_BALANCE, from_p1: &[], from_p3: &[10, 20] }),
     );
-    let sent = solo.receive(P, marker(R, 1));
+
+    // p3's snapshot has the 10 in its balance, and had closed the channel from p3 before the 20 arrived.
+    let sent = solo.receive(P1, Message::Marker(SNAPSHOT_OF_P3));
     expect_report(
         "(D2) a snapshot records a message even if another snapshot has already closed that channel",
         sent,
-        R,
-        1,
-        part(110, &[5], &[]),
+        SNAPSHOT_OF_P3,
+        part(LocalSnapshot { balance: INITIAL_BALANCE + 10, from_p1: &[5], from_p3: &[] }),
     );
 }
 
-/// A snapshot completes when the parts of all 3 processes have arrived, and no earlier.
+/// p2 initiates a snapshot, which completes when the parts of all 3 processes have arrived, and no earlier.
 #[test]
 fn part_d_an_initiator_puts_together_the_parts_of_all() {
-    let (mut solo, _) = branch(1);
+    let (mut solo, _) = p2_with_snapshots(1);
     solo.fire_next_timer().expect("the snapshot timer should be set");
     solo.take_outputs();
-    let report = |part| Message::Report { snapshot: snapshot_of(ME, 1), part };
-    solo.receive(P, marker(ME, 1));
-    solo.receive(P, report(part(40, &[], &[])));
-    solo.receive(R, transfer(9));
-    solo.receive(R, marker(ME, 1));
+    let part_of_p1 = part(LocalSnapshot { balance: 40, from_p1: &[], from_p3: &[] });
+    let part_of_p3 = part(LocalSnapshot { balance: 60, from_p1: &[], from_p3: &[] });
+    let report = |part| Message::Report { snapshot: SNAPSHOT_OF_P2, part };
+
+    // Both markers arrive, which completes p2's own part, but only p1 reports.
+    solo.receive(P1, Message::Marker(SNAPSHOT_OF_P2));
+    solo.receive(P1, report(part_of_p1.clone()));
+    solo.receive(P3, transfer(9));
+    solo.receive(P3, Message::Marker(SNAPSHOT_OF_P2));
     let early = solo.take_outputs();
     let rule = "(D3) a snapshot has the parts of all processes";
     require(rule, early.is_empty(), "no output before p3 has reported", describe_outputs(&early));
-    solo.receive(R, report(part(60, &[], &[])));
-    let global =
-        Global { parts: vec![(P, part(40, &[], &[])), (ME, part(100, &[], &[9])), (R, part(60, &[], &[]))] };
+
+    solo.receive(P3, report(part_of_p3.clone()));
+
+    let own_part = part(LocalSnapshot { balance: INITIAL_BALANCE, from_p1: &[], from_p3: &[9] });
+    let global = Global { parts: vec![(P1, part_of_p1), (P2, own_part), (P3, part_of_p3)] };
     let got = solo.take_outputs();
-    let expected = vec![Output::Completed { snapshot: snapshot_of(ME, 1), global }];
+    let expected = vec![Output::Completed { snapshot: SNAPSHOT_OF_P2, global }];
     require(rule, got == expected, describe_outputs(&expected), describe_outputs(&got));
 }
 
@@ -243,10 +285,18 @@ fn part_d_a_lone_process_is_its_own_snapshot() {
 fn part_d_snapshots_add_up_in_any_weather_that_keeps_order() {
     Campaign::new(this_test!())
         .seeds(3_000)
-        .reaching(&[coverage_goal::IN_CHANNEL, coverage_goal::CONCURRENT, coverage_goal::NEVER_WAS])
+        .reaching(&[
+            // A snapshot records a message in a channel.
+            coverage_goal::IN_CHANNEL,
+            // A process records two snapshots at once.
+            coverage_goal::CONCURRENT,
+            // A snapshot shows a state that never occurred.
+            coverage_goal::NEVER_WAS,
+        ])
         .firing(&["pause", "clock"])
         .run(|trial| {
             let sim = TestCase::<BankRoles>::from_seed(trial.seed).check_safety_and_liveness(trial);
+
             let reordered = sim.tally().faults().get("reorder").copied().unwrap_or(0);
             simnet::rule::expect("the simulated network should not reorder messages", 0, reordered);
             sim
@@ -266,7 +316,10 @@ const DELAYS: Delay = Delay::Uniform { min_us: 100, max_us: 20_000 };
 /// transfer twice or not at all.
 #[test]
 fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
+    // The branches make many transfers, so that some are in flight during a snapshot.
     let roles = busy();
+
+    // On FIFO channels, every invariant holds.
     Campaign::new(this_test!()).seeds(200).run(|trial| {
         let mut sim = trial
             .sim(&roles.cluster())
@@ -277,6 +330,8 @@ fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
         sim.must_reach(COMPLETED, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
+
+    // The network reorders, but `carry` puts each process on top of `InOrder`, which restores the order.
     Campaign::new(this_test!()).seeds(200).firing(&["reorder"]).run(|trial| {
         let cluster = carry(&roles.cluster());
         let mut sim = trial
@@ -287,18 +342,23 @@ fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
         sim.must_reach(COMPLETED, roles.liveness_timeout(), |sim| roles.is_done_in(sim));
         sim
     });
+
+    // The network reorders, and nothing repairs that. `explore` collects the violations instead of failing.
     let reorder = Campaign::new(this_test!()).seeds(200).explore(|trial| {
         let mut sim = trial.sim(&roles.cluster()).with_hub(Reorder::new(DELAYS)).with_monitor(roles.rules());
         sim.run_for(roles.liveness_timeout());
         sim
     });
+
     let broken = reorder.by_rule();
     let wrong = [CONSISTENT, CHANNELS, ADDS_UP]
         .iter()
         .filter_map(|rule| broken.get(rule))
         .map(Vec::len)
         .sum::<usize>();
+    // The reference solution must fail often enough to make the point. For yours, one seed is enough.
     let min = if coverage_is_required() { 100 } else { 1 };
+    // Require violating seeds only if all 200 seeds were run, because the user may have selected fewer.
     assert!(
         reorder.seeds < 200 || wrong >= min,
         "rule broken: without FIFO channels, snapshots can be wrong\n  expected: at least {min} of 200 seeds violate (D1), (D2) or (D4)\n  got: failing seeds by invariant: {broken:?}"
@@ -351,26 +411,31 @@ fn expect_terminated(work: &str, global: &Global<Diffusing>, expected: bool) {
 /// One unit of work, at any of 3 processes or in any of their channels, means that there is no termination.
 #[test]
 fn part_d_work_on_its_way_is_work() {
-    let processes = [P, ME, R];
+    // The state of a process is the number of units of work that it has left.
+    let processes = [P1, P2, P3];
     let mut idle = Global::<Diffusing> { parts: Vec::new() };
     for process in processes {
         let senders = processes.into_iter().filter(|from| *from != process);
         let channels = senders.map(|from| Channel { from, messages: Vec::new() }).collect();
         idle.parts.push((process, Part { state: 0, channels }));
     }
-    expect_terminated("no work", &idle, true);
+    let has_terminated = true;
+    expect_terminated("no work", &idle, has_terminated);
 
+    let has_terminated = false;
     for (index, (process, part)) in idle.parts.iter().enumerate() {
         let name = process_name(*process);
         let mut global = idle.clone();
-        global.parts[index].1.state = 1;
-        expect_terminated(&format!("1 unit of work at {name}"), &global, false);
+        let (_, changed) = &mut global.parts[index];
+        changed.state = 1;
+        expect_terminated(&format!("1 unit of work at {name}"), &global, has_terminated);
 
         for (position, channel) in part.channels.iter().enumerate() {
             let mut global = idle.clone();
-            global.parts[index].1.channels[position].messages.push(Work(1));
+            let (_, changed) = &mut global.parts[index];
+            changed.channels[position].messages.push(Work(1));
             let work = format!("1 unit of work in flight from {} to {name}", process_name(channel.from));
-            expect_terminated(&work, &global, false);
+            expect_terminated(&work, &global, has_terminated);
         }
     }
 }
@@ -380,7 +445,14 @@ fn part_d_work_on_its_way_is_work() {
 fn part_d_claims_termination_in_the_end_and_never_falsely() {
     Campaign::new(this_test!())
         .seeds(2_000)
-        .reaching(&[coverage_goal::ONLY_CHANNELS, coverage_goal::TOO_EARLY, coverage_goal::NEVER_WAS])
+        .reaching(&[
+            // A snapshot finds work only in channels.
+            coverage_goal::ONLY_CHANNELS,
+            // A snapshot completes after termination, but does not show it.
+            coverage_goal::TOO_EARLY,
+            // A snapshot shows a state that never occurred.
+            coverage_goal::NEVER_WAS,
+        ])
         .firing(&["pause", "clock"])
         .run(|trial| TestCase::<DiffusingRoles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }

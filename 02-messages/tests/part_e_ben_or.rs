@@ -16,24 +16,29 @@ use simnet::{Campaign, Delay, NodeId, Observe, Sim, Solo, Violation, this_test};
 use std::time::Duration;
 
 use Bit::{One, Zero};
+use Message::{Proposal, Report};
 
-const ME: NodeId = NodeId(0);
+/// The process under test.
+const P1: NodeId = NodeId(0);
+const P2: NodeId = NodeId(1);
+const P3: NodeId = NodeId(2);
+const P4: NodeId = NodeId(3);
+const P5: NodeId = NodeId(4);
 
 const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
 }
 
-fn report(round: u32, value: Bit) -> Message {
-    Message::Report { round, value }
+/// A cluster of `n` processes, of which `f` may crash.
+#[derive(Clone, Copy)]
+struct Size {
+    n: u32,
+    f: usize,
 }
 
-fn proposal(round: u32, value: Option<Bit>) -> Message {
-    Message::Proposal { round, value }
-}
-
-/// Starts `p1` with the initial value 0, in a cluster of `count` processes of which `faulty` may crash.
-fn process(count: u32, faulty: usize) -> (Solo<BenOr>, Vec<Sent<Message>>) {
-    Solo::start(ME, move || BenOr::new((0..count).map(NodeId).collect(), faulty, Zero, Coin::Fair))
+/// Starts `p1` with the initial value 0.
+fn p1_preferring_zero(size: Size) -> (Solo<BenOr>, Vec<Sent<Message>>) {
+    Solo::start(P1, move || BenOr::new((0..size.n).map(NodeId).collect(), size.f, Zero, Coin::Fair))
 }
 
 /// Formats messages with their receivers, and merges the consecutive copies of a broadcast.
@@ -62,142 +67,225 @@ fn expect_decisions(rule: &str, solo: &mut Solo<BenOr>, expected: &[Output]) {
 
 /// Checks that `sent` consists of exactly one broadcast of each of `messages` to the other processes.
 #[track_caller]
-fn expect_broadcasts(rule: &str, sent: &[Sent<Message>], count: u32, messages: &[Message]) {
+fn expect_broadcasts(rule: &str, sent: &[Sent<Message>], size: Size, messages: &[Message]) {
     let expected: Vec<(NodeId, Message)> =
-        messages.iter().flat_map(|message| (1..count).map(|to| (NodeId(to), *message))).collect();
+        messages.iter().flat_map(|message| (1..size.n).map(|to| (NodeId(to), *message))).collect();
     expect_with(rule, expected, addressed(sent), |sent| describe(sent));
 }
 
-/// Delivers one message each from `p2`, `p3`, and so on. Returns the response to the last one.
-fn deliver(solo: &mut Solo<BenOr>, messages: &[Message]) -> Vec<Sent<Message>> {
+/// Delivers `messages`, each from its sender. Returns the response to the last one.
+fn deliver(solo: &mut Solo<BenOr>, messages: &[(NodeId, Message)]) -> Vec<Sent<Message>> {
     let mut sent = Vec::new();
-    for (from, message) in (1..).zip(messages) {
-        sent = solo.receive(NodeId(from), *message);
+    for (from, message) in messages {
+        sent = solo.receive(*from, *message);
     }
     sent
 }
 
-/// Round 1 starts with a broadcast of the initial value.
+/// p1 has the initial value 0, and starts round 1 by reporting it to p2 and p3.
 #[test]
 fn part_e_begins_with_a_report_to_all() {
-    let (solo, sent) = process(3, 1);
-    expect_broadcasts("round 1 starts with a report of the initial value", &sent, 3, &[report(1, Zero)]);
+    let size = Size { n: 3, f: 1 };
+    let (solo, sent) = p1_preferring_zero(size);
+
+    expect_broadcasts(
+        "round 1 starts with a report of the initial value",
+        &sent,
+        size,
+        &[Report { round: 1, value: Zero }],
+    );
     expect_round("a process's own report does not complete a phase when n = 3", &solo, 1);
 }
 
-/// Each phase ends with exactly n - f messages, counting the process's own.
+/// p1 receives reports and proposals one by one. Each phase ends with exactly n - f messages, counting p1's
+/// own, and p1 broadcasts nothing before that.
 #[test]
 fn part_e_waits_for_all_but_f() {
-    let (mut solo, _) = process(5, 2);
-    expect_broadcasts(
-        "with n = 5 and f = 2, 2 reports do not complete the phase",
-        &solo.receive(NodeId(1), report(1, Zero)),
-        5,
-        &[],
-    );
-    let sent = solo.receive(NodeId(4), report(1, Zero));
+    let size = Size { n: 5, f: 2 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
+    let sent = solo.receive(P2, Report { round: 1, value: Zero });
+    expect_broadcasts("with n = 5 and f = 2, 2 reports do not complete the phase", &sent, size, &[]);
+
+    let sent = solo.receive(P5, Report { round: 1, value: Zero });
     expect_broadcasts(
         "with n = 5 and f = 2, 3 reports complete the phase, counting the process's own",
         &sent,
-        5,
-        &[proposal(1, Some(Zero))],
+        size,
+        &[Proposal { round: 1, value: Some(Zero) }],
     );
+
+    let sent = solo.receive(P2, Proposal { round: 1, value: None });
+    expect_broadcasts("with n = 5 and f = 2, 2 proposals do not end the round", &sent, size, &[]);
+
+    let sent = solo.receive(P3, Proposal { round: 1, value: None });
     expect_broadcasts(
-        "with n = 5 and f = 2, 2 proposals do not end the round",
-        &solo.receive(NodeId(1), proposal(1, None)),
-        5,
-        &[],
+        "with n = 5 and f = 2, 3 proposals end the round",
+        &sent,
+        size,
+        &[Report { round: 2, value: Zero }],
     );
-    let sent = solo.receive(NodeId(2), proposal(1, None));
-    expect_broadcasts("with n = 5 and f = 2, 3 proposals end the round", &sent, 5, &[report(2, Zero)]);
 
     // With f = 1, a majority is not enough.
-    let (mut solo, _) = process(5, 1);
+    let size = Size { n: 5, f: 1 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
     let rule = "with n = 5 and f = 1, a phase ends after exactly 4 messages";
-    expect_broadcasts(rule, &deliver(&mut solo, &[report(1, Zero); 2]), 5, &[]);
-    expect_broadcasts(rule, &solo.receive(NodeId(3), report(1, Zero)), 5, &[proposal(1, Some(Zero))]);
-    expect_broadcasts(rule, &deliver(&mut solo, &[proposal(1, Some(Zero)); 2]), 5, &[]);
-    expect_broadcasts(rule, &solo.receive(NodeId(3), proposal(1, None)), 5, &[report(2, Zero)]);
+
+    let sent =
+        deliver(&mut solo, &[(P2, Report { round: 1, value: Zero }), (P3, Report { round: 1, value: Zero })]);
+    expect_broadcasts(rule, &sent, size, &[]);
+
+    let sent = solo.receive(P4, Report { round: 1, value: Zero });
+    expect_broadcasts(rule, &sent, size, &[Proposal { round: 1, value: Some(Zero) }]);
+
+    let sent = deliver(
+        &mut solo,
+        &[(P2, Proposal { round: 1, value: Some(Zero) }), (P3, Proposal { round: 1, value: Some(Zero) })],
+    );
+    expect_broadcasts(rule, &sent, size, &[]);
+
+    let sent = solo.receive(P4, Proposal { round: 1, value: None });
+    expect_broadcasts(rule, &sent, size, &[Report { round: 2, value: Zero }]);
 }
 
-/// A proposal needs a majority of all n processes, and not only of the received reports.
+/// p1 has reported 0, and receives just enough reports to end phase 1. A proposal needs a majority of all n
+/// processes, and not only of the received reports.
 #[test]
 fn part_e_proposes_only_what_more_than_half_of_all_report() {
     // 0 has a majority of the 3 received reports, but not of the 5 processes.
-    let (mut solo, _) = process(5, 2);
-    let sent = deliver(&mut solo, &[report(1, Zero), report(1, One)]);
+    let size = Size { n: 5, f: 2 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
+    let sent =
+        deliver(&mut solo, &[(P2, Report { round: 1, value: Zero }), (P3, Report { round: 1, value: One })]);
     expect_broadcasts(
         "(BO4) 2 equal reports are not a majority of 5 processes, even if only 3 have reported",
         &sent,
-        5,
-        &[proposal(1, None)],
+        size,
+        &[Proposal { round: 1, value: None }],
     );
+
     // Exactly half is not a majority.
-    let (mut solo, _) = process(4, 1);
-    let sent = deliver(&mut solo, &[report(1, Zero), report(1, One)]);
+    let size = Size { n: 4, f: 1 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
+    let sent =
+        deliver(&mut solo, &[(P2, Report { round: 1, value: Zero }), (P3, Report { round: 1, value: One })]);
     expect_broadcasts(
         "(BO4) 2 equal reports are not a majority of 4 processes",
         &sent,
-        4,
-        &[proposal(1, None)],
+        size,
+        &[Proposal { round: 1, value: None }],
     );
-    let (mut solo, _) = process(4, 1);
-    let sent = deliver(&mut solo, &[report(1, Zero), report(1, Zero)]);
-    expect_broadcasts("3 equal reports are a majority of 4 processes", &sent, 4, &[proposal(1, Some(Zero))]);
+
+    let size = Size { n: 4, f: 1 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
+    let sent =
+        deliver(&mut solo, &[(P2, Report { round: 1, value: Zero }), (P3, Report { round: 1, value: Zero })]);
+    expect_broadcasts(
+        "3 equal reports are a majority of 4 processes",
+        &sent,
+        size,
+        &[Proposal { round: 1, value: Some(Zero) }],
+    );
+
     // The majority differs from the process's own preference.
-    let (mut solo, _) = process(5, 1);
-    let sent = deliver(&mut solo, &[report(1, One), report(1, One), report(1, One)]);
+    let size = Size { n: 5, f: 1 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
+    let sent = deliver(
+        &mut solo,
+        &[
+            (P2, Report { round: 1, value: One }),
+            (P3, Report { round: 1, value: One }),
+            (P4, Report { round: 1, value: One }),
+        ],
+    );
     expect_broadcasts(
         "a process proposes the majority value, even if it differs from its own preference",
         &sent,
-        5,
-        &[proposal(1, Some(One))],
+        size,
+        &[Proposal { round: 1, value: Some(One) }],
     );
 }
 
-/// A process decides a value once it has f + 1 proposals for it.
+/// p1 receives only reports of 0, so it proposes 0 itself. It decides 0 once it has f + 1 proposals for it,
+/// counting its own.
 #[test]
 fn part_e_decides_when_more_than_f_propose() {
-    let (mut solo, _) = process(5, 2);
-    deliver(&mut solo, &[report(1, Zero), report(1, Zero)]);
-    let sent = deliver(&mut solo, &[proposal(1, Some(Zero)), proposal(1, Some(Zero))]);
+    let size = Size { n: 5, f: 2 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
+    deliver(&mut solo, &[(P2, Report { round: 1, value: Zero }), (P3, Report { round: 1, value: Zero })]);
+    let sent = deliver(
+        &mut solo,
+        &[(P2, Proposal { round: 1, value: Some(Zero) }), (P3, Proposal { round: 1, value: Some(Zero) })],
+    );
+
     expect_decisions(
         "with f = 2, 3 proposals for a value decide it",
         &mut solo,
         &[Output { value: Zero, round: 1 }],
     );
-    expect_broadcasts("a process reports its decided value in the next round", &sent, 5, &[report(2, Zero)]);
+    expect_broadcasts(
+        "a process reports its decided value in the next round",
+        &sent,
+        size,
+        &[Report { round: 2, value: Zero }],
+    );
 
-    for (faulty, decisions) in [(2, &[][..]), (1, &[Output { value: Zero, round: 1 }])] {
+    for (faulty, decisions) in [(2, vec![]), (1, vec![Output { value: Zero, round: 1 }])] {
         // The process and p2 propose 0, and the rest of the quorum proposes no value.
-        let (mut solo, _) = process(5, faulty);
-        deliver(&mut solo, &[report(1, Zero); 3][..4 - faulty]);
-        deliver(&mut solo, &[proposal(1, Some(Zero)), proposal(1, None), proposal(1, None)][..4 - faulty]);
+        let size = Size { n: 5, f: faulty };
+        let (mut solo, _) = p1_preferring_zero(size);
+
+        let reports = [P2, P3, P4].map(|from| (from, Report { round: 1, value: Zero }));
+        let proposals = [
+            (P2, Proposal { round: 1, value: Some(Zero) }),
+            (P3, Proposal { round: 1, value: None }),
+            (P4, Proposal { round: 1, value: None }),
+        ];
+        let others_in_quorum = size.n as usize - size.f - 1;
+
+        deliver(&mut solo, &reports[..others_in_quorum]);
+        deliver(&mut solo, &proposals[..others_in_quorum]);
+
         let rule = format!("(BO6) 2 proposals decide only if they are more than f, and f = {faulty}");
-        expect_decisions(&rule, &mut solo, decisions);
+        expect_decisions(&rule, &mut solo, &decisions);
     }
 }
 
-/// A single proposal is adopted as the preference, but is not decided.
+/// p1 prefers 0, and receives a single proposal for 1. It adopts 1 as its preference, but does not decide.
 #[test]
 fn part_e_adopts_what_a_single_process_proposes() {
-    let (mut solo, _) = process(5, 2);
+    let size = Size { n: 5, f: 2 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
     // The process reports 0 and proposes no value. Only one other process proposes 1.
-    deliver(&mut solo, &[report(1, One), report(1, One)]);
-    let sent = deliver(&mut solo, &[proposal(1, Some(One)), proposal(1, None)]);
+    deliver(&mut solo, &[(P2, Report { round: 1, value: One }), (P3, Report { round: 1, value: One })]);
+    let sent = deliver(
+        &mut solo,
+        &[(P2, Proposal { round: 1, value: Some(One) }), (P3, Proposal { round: 1, value: None })],
+    );
+
     expect_decisions("(BO6) with f = 2, a single proposal does not decide", &mut solo, &[]);
     expect_broadcasts(
         "(BO5) a single proposal is adopted, because another process may have decided its value",
         &sent,
-        5,
-        &[report(2, One)],
+        size,
+        &[Report { round: 2, value: One }],
     );
 }
 
 /// Over 400 rounds without proposals, the coin is balanced, is independent between 2 seeds, and leads to no decision.
 #[test]
 fn part_e_flips_a_coin_when_nobody_proposes() {
-    let [flips, others] = [0, 1].map(flips);
+    // `flips` ends each round without a proposed value, and collects the bit that p1 reports in the next one.
+    let seeds = [0, 1];
+    let [flips, others] = seeds.map(flips);
+
     // The mean of 400 fair flips is 200 and the standard deviation is 10, so this allows 5 standard
     // deviations.
     let about_half = "150 to 250 of 400 flips";
@@ -209,6 +297,7 @@ fn part_e_flips_a_coin_when_nobody_proposes() {
         format!("{about_half} are 0"),
         format!("flips that are 0: {zeros}"),
     );
+
     // The flips must also depend on the seed. A balanced but fixed sequence would let an adversarial
     // scheduler predict them and prevent a decision.
     let equal = flips.iter().zip(&others).filter(|(flip, other)| flip == other).count();
@@ -222,13 +311,13 @@ fn part_e_flips_a_coin_when_nobody_proposes() {
 fn flips(seed: u64) -> Vec<Bit> {
     let processes: Vec<NodeId> = (0..3).map(NodeId).collect();
     let (mut solo, _) =
-        Solo::start_with(seed, ME, move || BenOr::new(processes.clone(), 1, Zero, Coin::Fair));
+        Solo::start_with(seed, P1, move || BenOr::new(processes.clone(), 1, Zero, Coin::Fair));
     let mut flip = |round| {
         // p2 always reports the opposite value, so that neither value has a majority of the 3 processes.
         let opposite = if solo.process().view().preference == Zero { One } else { Zero };
-        solo.receive(NodeId(1), report(round, opposite));
-        let sent = solo.receive(NodeId(2), proposal(round, None));
-        let Some(Message::Report { value, .. }) = sent.last().map(|sent| sent.message) else {
+        solo.receive(P2, Report { round, value: opposite });
+        let sent = solo.receive(P3, Proposal { round, value: None });
+        let Some(Report { value, .. }) = sent.last().map(|sent| sent.message) else {
             let got = describe(&addressed(&sent));
             panic!("rule broken: {COUNTED}\n  expected: a report for round {}\n  got: {got}", round + 1);
         };
@@ -239,26 +328,23 @@ fn flips(seed: u64) -> Vec<Bit> {
     flips
 }
 
-/// In both phases, 5 copies of one message count once.
+/// p1 needs messages from 2 other processes to end a phase. In both phases, 5 copies of a message from p2
+/// count once.
 #[test]
 fn part_e_counts_processes_not_messages() {
-    let (mut solo, _) = process(5, 2);
+    let size = Size { n: 5, f: 2 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
     for _ in 0..5 {
-        expect_broadcasts(
-            "repeated reports from one process count once",
-            &solo.receive(NodeId(1), report(1, Zero)),
-            5,
-            &[],
-        );
+        let sent = solo.receive(P2, Report { round: 1, value: Zero });
+        expect_broadcasts("repeated reports from one process count once", &sent, size, &[]);
     }
-    solo.receive(NodeId(2), report(1, Zero));
+
+    // A report from a second process ends phase 1.
+    solo.receive(P3, Report { round: 1, value: Zero });
     for _ in 0..5 {
-        expect_broadcasts(
-            "repeated proposals from one process count once",
-            &solo.receive(NodeId(1), proposal(1, Some(Zero))),
-            5,
-            &[],
-        );
+        let sent = solo.receive(P2, Proposal { round: 1, value: Some(Zero) });
+        expect_broadcasts("repeated proposals from one process count once", &sent, size, &[]);
     }
     expect_decisions("repeated proposals from one process do not decide", &mut solo, &[]);
 }
@@ -266,68 +352,95 @@ fn part_e_counts_processes_not_messages() {
 /// Messages for future rounds are stored until they are needed, and messages for past rounds have no effect.
 #[test]
 fn part_e_keeps_what_comes_too_early_and_forgets_what_comes_too_late() {
-    let (mut solo, _) = process(3, 1);
+    let size = Size { n: 3, f: 1 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
     // p2 has already finished both phases of rounds 1 and 2, and its first report is delayed.
-    for message in [proposal(1, None), report(2, One), proposal(2, None)] {
+    for message in [
+        Proposal { round: 1, value: None },
+        Report { round: 2, value: One },
+        Proposal { round: 2, value: None },
+    ] {
+        let sent = solo.receive(P2, message);
         expect_broadcasts(
             "a message of a later phase or round does not end the current phase",
-            &solo.receive(NodeId(1), message),
-            3,
+            &sent,
+            size,
             &[],
         );
     }
-    let sent = solo.receive(NodeId(1), report(1, One));
+
+    // With the delayed report, p1 proposes in round 1, runs all of round 2, and reports in round 3.
+    let sent = solo.receive(P2, Report { round: 1, value: One });
+    let receivers = 2;
+    let broadcasts = 4;
     let rule = "the missing report completes every phase whose messages were stored";
     require(
         rule,
-        sent.len() == 2 * 4,
+        sent.len() == receivers * broadcasts,
         "4 broadcasts to p2 and p3, ending with the report of round 3",
         describe(&addressed(&sent)),
     );
     expect_round("(BO6) the stored messages complete rounds 1 and 2", &solo, 3);
 
     let rule = "a message for a past round has no effect";
-    expect_broadcasts(rule, &solo.receive(NodeId(2), report(1, Zero)), 3, &[]);
-    expect_broadcasts(rule, &solo.receive(NodeId(2), proposal(2, None)), 3, &[]);
+
+    let sent = solo.receive(P3, Report { round: 1, value: Zero });
+    expect_broadcasts(rule, &sent, size, &[]);
+
+    let sent = solo.receive(P3, Proposal { round: 2, value: None });
+    expect_broadcasts(rule, &sent, size, &[]);
     expect_round(rule, &solo, 3);
 
     // p2 has finished 5 rounds together with p3, and its messages arrive in reverse order.
     let rounds_ahead = 5;
-    let (mut solo, _) = process(3, 1);
+    let size = Size { n: 3, f: 1 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
     for round in (1..=rounds_ahead).rev() {
-        solo.receive(NodeId(1), proposal(round, None));
-        solo.receive(NodeId(1), report(round, One));
+        solo.receive(P2, Proposal { round, value: None });
+        solo.receive(P2, Report { round, value: One });
     }
     let rule = "messages are stored for every future round, and not only for the next one";
     expect_round(rule, &solo, rounds_ahead + 1);
 }
 
-/// A process that has decided takes part in one more round, and then halts.
+/// p1 and p2 both report and propose 0, so p1 decides in round 1. It takes part in one more round, because p3
+/// may still need its messages, and then halts.
 #[test]
 fn part_e_goes_one_more_round_for_the_others() {
-    let (mut solo, _) = process(3, 1);
-    solo.receive(NodeId(1), report(1, Zero));
-    let sent = solo.receive(NodeId(1), proposal(1, Some(Zero)));
+    let size = Size { n: 3, f: 1 };
+    let (mut solo, _) = p1_preferring_zero(size);
+
+    solo.receive(P2, Report { round: 1, value: Zero });
+    let sent = solo.receive(P2, Proposal { round: 1, value: Some(Zero) });
     expect_broadcasts(
         "a process that has decided takes part in the next round",
         &sent,
-        3,
-        &[report(2, Zero)],
+        size,
+        &[Report { round: 2, value: Zero }],
     );
-    let sent = solo.receive(NodeId(1), report(2, Zero));
+
+    let sent = solo.receive(P2, Report { round: 2, value: Zero });
     expect_broadcasts(
         "a process that has decided also proposes in the next round",
         &sent,
-        3,
-        &[proposal(2, Some(Zero))],
+        size,
+        &[Proposal { round: 2, value: Some(Zero) }],
     );
-    let sent = solo.receive(NodeId(1), proposal(2, Some(Zero)));
-    expect_broadcasts("a process halts one round after its decision", &sent, 3, &[]);
+
+    let sent = solo.receive(P2, Proposal { round: 2, value: Some(Zero) });
+    expect_broadcasts("a process halts one round after its decision", &sent, size, &[]);
     expect_decisions("(BO3) a process decides once", &mut solo, &[Output { value: Zero, round: 1 }]);
 
     let rule = "a process that has halted ignores the messages of slower processes";
-    for message in [report(2, Zero), proposal(2, Some(Zero)), report(3, Zero)] {
-        expect_broadcasts(rule, &solo.receive(NodeId(2), message), 3, &[]);
+    for message in [
+        Report { round: 2, value: Zero },
+        Proposal { round: 2, value: Some(Zero) },
+        Report { round: 3, value: Zero },
+    ] {
+        let sent = solo.receive(P3, message);
+        expect_broadcasts(rule, &sent, size, &[]);
     }
     expect_decisions(rule, &mut solo, &[]);
 }
@@ -342,15 +455,19 @@ fn decided(sim: &Sim<BenOr>) -> usize {
 fn part_e_decides_in_the_first_round_when_all_begin_alike() {
     for (count, value) in [(2, Zero), (3, One), (4, One), (5, Zero), (7, One)] {
         let mut test_case = TestCase::fault_free(Roles::beginning_with(&vec![value; count]));
-        for (_, node) in (0..test_case.setup.faulty()).zip(["p1", "p2", "p3"]) {
+        // The first f processes crash at the start, and never restart.
+        for node in ["p1", "p2", "p3"].into_iter().take(test_case.setup.faulty()) {
             let crash = Fault::Crash { node: node.into(), disk: simnet::DiskOutcome::Wipe };
             test_case.storm.plan = test_case.storm.plan.at(ms(0), crash);
         }
         let roles = test_case.setup.clone();
+
+        // A round takes 2 message delays of at most 10 ms each.
+        let one_round = ms(20);
         Campaign::new(this_test!()).seeds(100).run(|trial| {
             let mut sim = test_case.begin(trial);
             let rule = "(BO2) if all initial values are equal, that value is decided in round 1, even if f processes crash";
-            sim.must_reach(rule, ms(20), |sim| decided(sim) == count - roles.faulty());
+            sim.must_reach(rule, one_round, |sim| decided(sim) == count - roles.faulty());
             if let Some(timed) = sim.outputs().iter().find(|timed| timed.output != Output { value, round: 1 }) {
                 let got = format!("{} decides {} in round {}", sim.name(timed.node), timed.output.value, timed.output.round);
                 sim.violate(Violation::new(rule, format!("{value} in round 1"), got));
@@ -375,11 +492,13 @@ fn part_e_decides_with_probability_1() {
                 coverage_goal::FLIPPED,
                 coverage_goal::ADOPTED,
                 coverage_goal::THIRD_ROUND,
+                // Both values are reported in a round after the first.
                 coverage_goal::SPLIT,
             ])
             .run(|trial| {
                 let mut sim = test_case.begin(trial);
                 sim.must_reach(TERMINATION, roles.liveness_timeout(), |sim| decided(sim) == values.len());
+
                 let rounds = sim.outputs().iter().map(|timed| timed.output.round).max().unwrap_or(0);
                 if rounds > MAX_ROUNDS {
                     let rule = "without faults, all processes decide within a few rounds";
@@ -402,7 +521,9 @@ fn part_e_all_that_are_up_decide_the_same_bit() {
         .reaching(&[
             coverage_goal::FLIPPED,
             coverage_goal::ADOPTED,
+            // Processes decide in different rounds.
             coverage_goal::NOT_TOGETHER,
+            // A process receives a message for a future round, and one for a past round.
             coverage_goal::AHEAD,
             coverage_goal::BEHIND,
             coverage_goal::THIRD_ROUND,
@@ -425,12 +546,17 @@ fn standstill(coin: Coin) -> TestCase<Roles> {
 }
 
 /// With a stuck coin, a lossless network prevents a decision for 9,000 rounds.
+///
+/// Three processes start with 0, 1 and 1. Some links are always slow, so that each process first receives a
+/// report that differs from its own. None proposes a value, and each coin returns the initial value again.
 #[test]
 fn part_e_without_a_coin_some_weather_prevents_a_decision_for_ever() {
     let test_case = standstill(Coin::Stuck);
+
     Campaign::new(this_test!()).seeds(5).firing(&["slow"]).run(|trial| {
         let mut sim = test_case.begin(trial);
         sim.run_for(Duration::from_secs(20));
+
         let rounds: Vec<u32> = test_case
             .setup
             .processes()
@@ -448,13 +574,18 @@ fn part_e_without_a_coin_some_weather_prevents_a_decision_for_ever() {
 }
 
 /// With a fair coin, the same network allows a decision within 500 ms, for 500 seeds.
+///
+/// As in the previous test, slow links hide the majority from each process. But once the coins give all
+/// three the same preference, any two reports are a majority.
 #[test]
 fn part_e_with_a_coin_the_same_weather_does_not() {
     let test_case = standstill(Coin::Fair);
+    let processes = 3;
+
     Campaign::new(this_test!()).seeds(500).firing(&["slow"]).reaching(&[coverage_goal::FLIPPED]).run(
         |trial| {
             let mut sim = test_case.begin(trial);
-            sim.must_reach(TERMINATION, ms(500), |sim| decided(sim) == 3);
+            sim.must_reach(TERMINATION, ms(500), |sim| decided(sim) == processes);
             sim
         },
     );
@@ -465,21 +596,32 @@ fn part_e_with_a_coin_the_same_weather_does_not() {
 #[test]
 fn part_e_without_a_coin_some_round_changes_nothing() {
     // The process adopts 1 in round 1, and has to flip its coin in round 2.
-    let (mut solo, _) = Solo::start(ME, || BenOr::new((0..3).map(NodeId).collect(), 1, Zero, Coin::Stuck));
-    for message in [report(1, One), proposal(1, Some(One)), report(2, Zero)] {
-        solo.receive(NodeId(1), message);
+    let size = Size { n: 3, f: 1 };
+    let initial = Zero;
+    let (mut solo, _) =
+        Solo::start(P1, move || BenOr::new((0..size.n).map(NodeId).collect(), size.f, initial, Coin::Stuck));
+
+    for message in [
+        Report { round: 1, value: One },
+        Proposal { round: 1, value: Some(One) },
+        Report { round: 2, value: Zero },
+    ] {
+        solo.receive(P2, message);
     }
-    let sent = solo.receive(NodeId(1), proposal(2, None));
+    let sent = solo.receive(P2, Proposal { round: 2, value: None });
     expect_broadcasts(
         "a stuck coin returns the initial value, not the preference",
         &sent,
-        3,
-        &[report(3, Zero)],
+        size,
+        &[Report { round: 3, value: Zero }],
     );
+
+    // The monitor `Standstill` reports a round after which all preferences are the initial ones again.
     let roles = Roles { coin: Coin::Stuck, ..Roles::default() };
     let question = Question::new(&roles.cluster(), Standstill::new(roles.initial()))
         .within(|process: &BenOr| process.view().round <= 2);
     let answer = question.check("02-messages", &format!("{roles}"));
+
     let Some((violation, _)) = answer.broken else {
         panic!(
             "rule broken: with a stuck coin, some round makes no progress\n  expected: a schedule with such a round\n  got: no such schedule in {} states",
@@ -499,7 +641,9 @@ fn part_e_no_schedule_of_three_processes_breaks_a_lemma() {
     let roles = Roles::small();
     let bounds = roles.bounds();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let question = two_sided::question(&roles, [Zero, One].map(seed_that_flips));
+    // At each coin flip, the model checker tries both results: one seed makes your coin return 0, and one 1.
+    let coin_seeds = [Zero, One].map(seed_that_flips);
+    let question = two_sided::question(&roles, coin_seeds);
 
     let answer = question.threads(threads).check("02-messages", &format!("{roles}; {bounds}"));
 

@@ -335,22 +335,25 @@ fn part_e_sends_again_to_those_that_are_silent() {
     expect_sent(rule, &sent, &to(&P, COMMIT));
 }
 
-/// The coordinator logs End at the last acknowledgment, and not again for a duplicate.
+/// The coordinator receives a Yes and then an Ack from each of 3 participants. It logs End at the last Ack,
+/// and not again for a duplicate.
 #[test]
 fn part_e_end_is_logged_once() {
     let messages = votes_and_acks();
     let without_last_ack = &messages[..messages.len() - 1];
 
-    for (received, acks, expected) in [(without_last_ack, P.len() - 1, 0), (&messages[..], P.len(), 1)] {
+    for (received, acks, expected_ends) in [(without_last_ack, P.len() - 1, 0), (&messages[..], P.len(), 1)] {
         let log = log_after(received);
         let ends = log.iter().filter(|entry| **entry == Entry::End).count();
         require(
             "the coordinator logs End once, when every participant has acknowledged the commit",
-            ends == expected,
-            format!("End records after {acks} of {} acknowledgments: {expected}", P.len()),
+            ends == expected_ends,
+            format!("End records after {acks} of {} acknowledgments: {expected_ends}", P.len()),
             format!("log: {log:?}"),
         );
     }
+
+    // No repeated vote or Ack may make the log longer, after a commit or after an abort.
     expect_duplicates_are_not_logged();
 
     // The coordinator restarts with End in its log, and then receives a delayed copy of every message.
@@ -693,13 +696,19 @@ fn part_e_says_nothing_that_a_crash_can_take_back() {
     let mut test_case = TestCase::fault_free(Roles::voting(&[Vote::Yes; 3]));
     test_case.length = ms(600);
     test_case.storm.sync_delay = simnet::Delay::Uniform { min_us: 2_000, max_us: 8_000 };
+
+    // Each node crashes 4 times, 40 ms apart, and 3 ms after the previous node. A crash waits until the node
+    // has executed a number of further effects, such as writes, syncs and sends.
+    let effects_before_crash = [1, 2, 3, 5];
+    let downtime = ms(30);
     for (index, node) in ["c", "p1", "p2", "p3"].into_iter().enumerate() {
-        for (step, effects) in [(0, 1), (1, 2), (2, 3), (3, 5)] {
+        for (step, effects) in (0..).zip(effects_before_crash) {
             let at = ms(2 + 3 * index as u64 + 40 * step);
             let fault = Fault::CrashAmid { node: node.into(), effects, disk: DiskOutcome::LoseUnsynced };
-            test_case.storm.plan = test_case.storm.plan.during(at, ms(30), fault);
+            test_case.storm.plan = test_case.storm.plan.during(at, downtime, fault);
         }
     }
+
     Campaign::new(this_test!())
         .seeds(500)
         .firing(&["crash_amid", "disk_unsynced_lost"])
@@ -710,6 +719,7 @@ fn part_e_says_nothing_that_a_crash_can_take_back() {
 /// AC1 to AC3 and E6 to E8 hold in every schedule with 2 participants and 2 crashes.
 #[test]
 fn part_e_no_schedule_of_two_participants_and_two_crashes_breaks_a_condition() {
+    // The model checker would never finish if each duplicate made the log longer, so rule that out first.
     expect_duplicates_are_not_logged();
 
     for votes in [[Vote::Yes, Vote::Yes], [Vote::Yes, Vote::No]] {
@@ -731,13 +741,15 @@ fn seen_by(trace: &Trace, node: &str) -> Vec<String> {
 /// abort. The runs are indistinguishable to each participant, so no decision would be correct in both.
 #[test]
 fn part_e_two_phase_commit_blocks() {
+    // The model checker would never finish if each duplicate made the log longer, so rule that out first.
     expect_duplicates_are_not_logged();
 
     let roles = Roles::voting(&[Vote::Yes; 2]);
     let participants = roles.participants();
+    let max_crashes = 1;
     let found = [Decision::Commit, Decision::Abort].map(|decision| {
         let blocking = Blocking::new(COORDINATOR, &participants).after(decision);
-        let question = Question::new(&roles.cluster(), blocking).with_crashes(1, &[COORDINATOR]);
+        let question = Question::new(&roles.cluster(), blocking).with_crashes(max_crashes, &[COORDINATOR]);
         let answer =
             question.check("02-messages", &format!("{roles}; the coordinator crashes after its {decision}"));
         let Some((violation, trace)) = answer.broken else {
@@ -750,6 +762,7 @@ fn part_e_two_phase_commit_blocks() {
         expect("the model checker finds a blocked run, and no other violation", NONBLOCKING, violation.rule.as_str());
         trace
     });
+
     let [after_commit, after_abort] = &found;
     for node in ["p1", "p2"] {
         let mut commit = seen_by(after_commit, node);
@@ -771,18 +784,28 @@ fn part_e_two_phase_commit_blocks() {
 #[test]
 fn part_e_waits_for_the_coordinator_to_return() {
     let roles = Roles::voting(&[Vote::Yes; 3]);
+    let participants_and_coordinator = 4;
+    // By this time, all votes have been sent. The coordinator then stays down for a minute.
+    let crash_at = ms(39);
+    let downtime = Duration::from_secs(60);
+
     // All participants vote Yes. In the first case, the coordinator commits but every Commit is lost. In the
     // second, every Yes is lost.
-    for (expected, cut) in [(Decision::Commit, "Commit"), (Decision::Abort, "Yes")] {
+    for (expected, lost_message) in [(Decision::Commit, "Commit"), (Decision::Abort, "Yes")] {
         let mut test_case = TestCase::fault_free(roles.clone());
-        let lost =
-            Fault::Filter { message: cut.into(), from: vec![], to: vec![], chance: simnet::Chance::ALWAYS };
+        // Empty lists of senders and receivers select all nodes.
+        let lost = Fault::Filter {
+            message: lost_message.into(),
+            from: vec![],
+            to: vec![],
+            chance: simnet::Chance::ALWAYS,
+        };
         let crash = Fault::Crash { node: "c".into(), disk: DiskOutcome::LoseUnsynced };
-        test_case.storm.plan =
-            Plan::new().during(ms(0), ms(39), lost).during(ms(39), Duration::from_secs(60), crash);
+        test_case.storm.plan = Plan::new().during(ms(0), crash_at, lost).during(crash_at, downtime, crash);
+
         Campaign::new(this_test!()).seeds(50).firing(&["filter", "crash"]).run(|trial| {
             let mut sim = test_case.begin(trial);
-            sim.run_for(Duration::from_secs(60));
+            sim.run_for(downtime);
             let waiting = roles.participants().iter().filter(|node| is_in_doubt(&sim, **node)).count();
             if waiting != 3 && sim.violation().is_none() {
                 let rule = "while the coordinator is down, participants that have all voted Yes wait";
@@ -792,7 +815,11 @@ fn part_e_waits_for_the_coordinator_to_return() {
                     format!("participants in doubt: {waiting}"),
                 ));
             }
-            sim.must_reach(PROGRESS, ms(300), |sim| has_decided(sim, expected) >= 4);
+
+            // The coordinator restarts shortly after, and then every node outputs its decision.
+            sim.must_reach(PROGRESS, ms(300), |sim| {
+                has_decided(sim, expected) >= participants_and_coordinator
+            });
             sim
         });
     }
@@ -814,7 +841,11 @@ fn part_e_participants_end_it_among_themselves_when_one_knows() {
         chance: simnet::Chance::ALWAYS,
     };
     let crash = Fault::Crash { node: "c".into(), disk: DiskOutcome::LoseUnsynced };
-    test_case.storm.plan = Plan::new().at(ms(0), lost).at(ms(50), crash);
+    // The coordinator has committed by this time, and its Commit has reached only p2.
+    let crash_at = ms(50);
+    test_case.storm.plan = Plan::new().at(ms(0), lost).at(crash_at, crash);
+
+    let participants_and_coordinator = 4;
     Campaign::new(this_test!())
         .seeds(100)
         .firing(&["filter", "crash"])
@@ -822,7 +853,9 @@ fn part_e_participants_end_it_among_themselves_when_one_knows() {
         .run(|trial| {
             let mut sim = test_case.begin(trial);
             let rule = "a participant in doubt decides if another running participant knows the decision";
-            sim.must_reach(rule, ms(500), |sim| has_decided(sim, Decision::Commit) == 4);
+            sim.must_reach(rule, ms(500), |sim| {
+                has_decided(sim, Decision::Commit) == participants_and_coordinator
+            });
             sim
         });
 }

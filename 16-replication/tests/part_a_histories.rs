@@ -1,8 +1,13 @@
 //! Part A: the checker, and the histories that separate the models.
+//!
+//! `write(C1, 'x', 1, 0..9)` is the handout's `w(x,1)` by the client c1. It is invoked at time 0, and ends at
+//! time 9. Likewise, `read(C2, 'x', 1, 5..7)` is c2's `r(x)=1`.
 
 mod orders;
 
-use orders::{Flaw, Precedes, brute_force, describe, expect_order, fail, real_time, session_order};
+use orders::{
+    Flaw, Precedes, brute_force, describe, expect_no_order, expect_order, fail, real_time, session_order,
+};
 use replication::checker::{find_order, precedes_in_real_time, precedes_in_session};
 use replication::examples;
 use replication::history::{Kind, Operation};
@@ -10,6 +15,12 @@ use replication::memory::{Memory, State};
 use simnet::random::Purpose;
 use simnet::{Chance, Random, rule};
 
+const C1: u32 = 1;
+const C2: u32 = 2;
+const C3: u32 = 3;
+const C4: u32 = 4;
+
+/// The number of operations that one search may apply to its `Memory`.
 const BUDGET: u64 = 2_000_000;
 
 const VALID: &str = "a returned order is complete and legal, and preserves `precedes`";
@@ -52,9 +63,20 @@ fn check(history: &[Operation], precedes: Precedes, name: &str) {
     }
 }
 
-/// Checks `history` with the student's two relations.
+/// The strongest model to which a history belongs.
+#[derive(Clone, Copy, PartialEq)]
+enum Class {
+    /// Linearizable, and therefore also sequentially consistent.
+    Linearizable,
+    OnlySequential,
+    Neither,
+}
+
+/// Checks that the student's search and two relations put `history` into `class`.
 #[track_caller]
-fn classify(history: &[Operation], is_linearizable: bool, is_sequential: bool) {
+fn expect_class(history: &[Operation], class: Class) {
+    let is_linearizable = class == Class::Linearizable;
+    let is_sequential = class != Class::Neither;
     let models: [(&str, Precedes, bool); 2] = [
         ("linearizable", precedes_in_real_time, is_linearizable),
         ("sequentially consistent", precedes_in_session, is_sequential),
@@ -104,16 +126,22 @@ fn random_history(random: &mut Random) -> Vec<Operation> {
     history
 }
 
-fn check_random_histories(seed: u64, count: u32, precedes: Precedes, name: &str) {
-    let random = &mut Random::new(seed, Purpose::Workload);
-    for _ in 0..count {
+struct RandomHistories {
+    seed: u64,
+    count: u32,
+}
+
+/// Checks that `find_order` returns a valid order for exactly those of `histories` that have one.
+fn expect_same_as_brute_force(histories: RandomHistories, precedes: Precedes, name: &str) {
+    let random = &mut Random::new(histories.seed, Purpose::Workload);
+    for _ in 0..histories.count {
         check(&random_history(random), precedes, name);
     }
 }
 
 /// Compares the student's relation with the definition, on all pairs of operations of random histories.
 #[track_caller]
-fn check_relation(rule: &str, student: Precedes, definition: Precedes) {
+fn expect_same_relation(rule: &str, student: Precedes, definition: Precedes) {
     let random = &mut Random::new(1, Purpose::Workload);
     for _ in 0..300 {
         let history = random_history(random);
@@ -132,93 +160,123 @@ fn check_relation(rule: &str, student: Precedes, definition: Precedes) {
     }
 }
 
+/// c1 writes 7 to x, and no client writes y. The provided `Memory` then allows only `r(x)=7` and `r(y)=0`.
 #[test]
 fn part_a_memory_allows_only_reads_of_the_current_value() {
+    let max_steps = 10;
+    let mut memory = Memory::with_budget(max_steps);
+    let write = Operation::write(C1, 'x', 7, 0..1);
+    let written = memory.apply(&State::default(), &write).expect("a write is legal");
+
     let rule = "a read is legal only if its key has the returned value";
-    let mut memory = Memory::with_budget(10);
-    let written =
-        memory.apply(&State::default(), &Operation::write(1, 'x', 7, 0..1)).expect("a write is legal");
     for (key, value, is_legal) in [('x', 7, true), ('x', 0, false), ('y', 0, true), ('y', 7, false)] {
-        rule::expect(rule, is_legal, memory.apply(&written, &Operation::read(2, key, value, 2..3)).is_some());
+        let read = Operation::read(C2, key, value, 2..3);
+        rule::expect(rule, is_legal, memory.apply(&written, &read).is_some());
     }
 }
 
+/// For every pair of operations in 300 random histories, your relation must agree with the definition,
+/// `real_time`. Some operations are pending, and some start at the instant at which another ends.
 #[test]
 fn part_a_real_time_orders_operations_that_do_not_overlap() {
     let rule = "an operation precedes another in real time if it ends strictly before the other starts";
-    check_relation(rule, precedes_in_real_time, real_time);
+    expect_same_relation(rule, precedes_in_real_time, real_time);
 }
 
+/// For every pair of operations in 300 random histories, your relation must agree with the definition,
+/// `session_order`: both belong to one client, and the first ends before the second starts.
 #[test]
 fn part_a_session_order_relates_the_operations_of_one_client() {
     let rule = "an operation precedes exactly the later operations of its own session";
-    check_relation(rule, precedes_in_session, session_order);
+    expect_same_relation(rule, precedes_in_session, session_order);
 }
 
+/// Your checker classifies small histories whose answers are known. `write(C1, 'x', 1, 0..9)` is c1's
+/// `w(x,1)`, which lasts from time 0 to time 9.
 #[test]
 fn part_a_classifies_textbook_histories() {
     let read = Operation::read;
     let write = Operation::write;
-    classify(&[], true, true);
-    classify(&[read(1, 'x', 9, 0..1)], false, false);
+
+    // The empty history is legal, but a read of a value that no client has written is not.
+    expect_class(&[], Class::Linearizable);
+    expect_class(&[read(C1, 'x', 9, 0..1)], Class::Neither);
 
     // A read that overlaps a write may return either value, but the old one not after the new one.
-    classify(&[write(1, 'x', 1, 0..9), read(2, 'x', 0, 1..3), read(3, 'x', 1, 5..7)], true, true);
-    classify(&[write(1, 'x', 1, 0..9), read(2, 'x', 1, 1..3), read(3, 'x', 0, 5..7)], false, true);
-    classify(&[write(1, 'x', 1, 0..9), read(2, 'x', 1, 1..3), read(2, 'x', 0, 5..7)], false, false);
+    // Sequential consistency forbids that only if one client performs both reads.
+    expect_class(
+        &[write(C1, 'x', 1, 0..9), read(C2, 'x', 0, 1..3), read(C3, 'x', 1, 5..7)],
+        Class::Linearizable,
+    );
+    expect_class(
+        &[write(C1, 'x', 1, 0..9), read(C2, 'x', 1, 1..3), read(C3, 'x', 0, 5..7)],
+        Class::OnlySequential,
+    );
+    expect_class(&[write(C1, 'x', 1, 0..9), read(C2, 'x', 1, 1..3), read(C2, 'x', 0, 5..7)], Class::Neither);
 
     // Concurrent writes take effect in either order, but in the same one for all readers.
-    let writes = [write(1, 'x', 1, 0..20), write(2, 'x', 2, 1..20)];
-    let forward = [read(3, 'x', 1, 2..3), read(3, 'x', 2, 4..5)];
-    let backward = [read(4, 'x', 2, 2..3), read(4, 'x', 1, 4..5)];
-    classify(&[writes, forward].concat(), true, true);
-    classify(&[writes, backward].concat(), true, true);
-    classify(&[writes, forward, backward].concat(), false, false);
+    let writes = [write(C1, 'x', 1, 0..20), write(C2, 'x', 2, 1..20)];
+    let forward = [read(C3, 'x', 1, 2..3), read(C3, 'x', 2, 4..5)];
+    let backward = [read(C4, 'x', 2, 2..3), read(C4, 'x', 1, 4..5)];
+    expect_class(&[writes, forward].concat(), Class::Linearizable);
+    expect_class(&[writes, backward].concat(), Class::Linearizable);
+    expect_class(&[writes, forward, backward].concat(), Class::Neither);
 
     // Two readers disagree about the order of writes to different keys.
-    let writes = [write(1, 'x', 1, 0..20), write(2, 'y', 2, 0..20)];
-    let x_first = [read(3, 'x', 1, 2..3), read(3, 'y', 0, 4..5)];
-    let y_first = [read(4, 'y', 2, 2..3), read(4, 'x', 0, 4..5)];
-    classify(&[writes, x_first, y_first].concat(), false, false);
+    let writes = [write(C1, 'x', 1, 0..20), write(C2, 'y', 2, 0..20)];
+    let x_first = [read(C3, 'x', 1, 2..3), read(C3, 'y', 0, 4..5)];
+    let y_first = [read(C4, 'y', 2, 2..3), read(C4, 'x', 0, 4..5)];
+    expect_class(&[writes, x_first, y_first].concat(), Class::Neither);
 }
 
+/// c1 invokes `w(x,1)` at time 10, and never gets a response. The write may take effect at any later time, or
+/// never, so c2 may read 0 or 1.
 #[test]
 fn part_a_pending_write_is_optional() {
     let read = Operation::read;
-    let pending = Operation::pending_write(1, 'x', 1, 10);
-    classify(&[pending], true, true);
-    classify(&[pending, read(2, 'x', 0, 20..21)], true, true);
-    classify(&[pending, read(2, 'x', 1, 20..21)], true, true);
-    classify(&[pending, read(2, 'x', 0, 20..21), read(2, 'x', 1, 30..31)], true, true);
+    let invoked_at = 10;
+    let pending = Operation::pending_write(C1, 'x', 1, invoked_at);
+
+    expect_class(&[pending], Class::Linearizable);
+    expect_class(&[pending, read(C2, 'x', 0, 20..21)], Class::Linearizable);
+    expect_class(&[pending, read(C2, 'x', 1, 20..21)], Class::Linearizable);
+    expect_class(&[pending, read(C2, 'x', 0, 20..21), read(C2, 'x', 1, 30..31)], Class::Linearizable);
 
     // It takes effect after its invocation, and at most once.
-    classify(&[pending, read(2, 'x', 1, 0..5)], false, true);
-    let overwrite = Operation::write(2, 'x', 2, 30..31);
-    classify(&[pending, read(2, 'x', 1, 20..21), overwrite, read(2, 'x', 1, 40..41)], false, false);
+    expect_class(&[pending, read(C2, 'x', 1, 0..5)], Class::OnlySequential);
+    let overwrite = Operation::write(C2, 'x', 2, 30..31);
+    expect_class(&[pending, read(C2, 'x', 1, 20..21), overwrite, read(C2, 'x', 1, 40..41)], Class::Neither);
 }
 
+/// On random histories of up to 7 operations, `find_order` must find an order exactly if trying all
+/// permutations does. The last two relations belong to no model, and show that the search works for any
+/// relation.
 #[test]
 fn part_a_search_matches_brute_force() {
-    check_random_histories(2, 1_500, real_time, "real time");
-    check_random_histories(3, 1_500, session_order, "session order");
-    check_random_histories(4, 300, |_, _| false, "no pair at all");
-    check_random_histories(
-        5,
-        300,
+    expect_same_as_brute_force(RandomHistories { seed: 2, count: 1_500 }, real_time, "real time");
+    expect_same_as_brute_force(RandomHistories { seed: 3, count: 1_500 }, session_order, "session order");
+    expect_same_as_brute_force(RandomHistories { seed: 4, count: 300 }, |_, _| false, "no pair at all");
+    expect_same_as_brute_force(
+        RandomHistories { seed: 5, count: 300 },
         |first, second| first.end.is_some() && first.session > second.session,
         "the order in which higher sessions come first",
     );
 }
 
+/// Two histories are too large for a search without memoization: one has 12 concurrent writes, and the other
+/// has 64 operations. `Memory` fails the test if a search exceeds its budget of steps.
 #[test]
 fn part_a_search_stays_within_its_budget() {
-    // Without memoization, the search tries all 479 million orders of these writes.
+    // Each of 12 clients writes its own number, at the same time. Without memoization, the
+    // search tries all 479 million orders of these writes.
     let mut history: Vec<Operation> =
-        (1..=12).map(|number| Operation::write(number, 'x', number.into(), 0..9)).collect();
-    history.push(Operation::read(1, 'x', 1, 10..11));
-    classify(&history, true, true);
-    history.push(Operation::read(1, 'x', 2, 12..13));
-    classify(&history, false, true);
+        (1..=12).map(|client| Operation::write(client, 'x', client.into(), 0..9)).collect();
+    history.push(Operation::read(C1, 'x', 1, 10..11));
+    expect_class(&history, Class::Linearizable);
+
+    // All writes have ended, so in real time the value cannot change between c1's two reads.
+    history.push(Operation::read(C1, 'x', 2, 12..13));
+    expect_class(&history, Class::OnlySequential);
 
     // In this history, each operation overlaps its neighbors, and each read returns the preceding write.
     let mut history = Vec::new();
@@ -226,29 +284,41 @@ fn part_a_search_stays_within_its_budget() {
         let session = (index % 3) as u32 + 1;
         let key = if index % 4 < 2 { 'x' } else { 'y' };
         let operation = if index % 2 == 0 { Operation::write } else { Operation::read };
-        history.push(operation(session, key, index / 2 + 1, 10 * index..10 * index + 15));
+        let value = index / 2 + 1;
+        let start = 10 * index;
+        let end = start + 15;
+        history.push(operation(session, key, value, start..end));
     }
-    classify(&history, true, true);
-    history[63].value = 99;
-    classify(&history, false, false);
+    expect_class(&history, Class::Linearizable);
+
+    // If the last read is impossible, the search has to rule out every order.
+    let never_written = 99;
+    history[63].value = never_written;
+    expect_class(&history, Class::Neither);
 }
 
+/// Your example must have a legal order that preserves session order, but none that preserves real time. The
+/// test tries all permutations, so it does not depend on your checker.
 #[test]
 fn part_a_example_is_sequential_but_not_linearizable() {
     let history = examples::sequential_but_not_linearizable();
     orders::expect_well_formed(&history);
-    expect_order("the example is sequentially consistent", &history, session_order, true);
-    expect_order("the example is not linearizable", &history, real_time, false);
+
+    expect_order("the example is sequentially consistent", &history, session_order);
+    expect_no_order("the example is not linearizable", &history, real_time);
 }
 
+/// Your example must show that sequential consistency is not local: the operations on each key have a legal
+/// order that preserves session order, but the whole history has none.
 #[test]
 fn part_a_example_is_sequential_only_for_each_key() {
     let history = examples::sequential_only_for_each_key();
     orders::expect_well_formed(&history);
+
     for key in history.iter().map(|operation| operation.key) {
         let mut of_key = history.clone();
         of_key.retain(|operation| operation.key == key);
-        expect_order("the operations on each key are sequentially consistent", &of_key, session_order, true);
+        expect_order("the operations on each key are sequentially consistent", &of_key, session_order);
     }
-    expect_order("the whole example is not sequentially consistent", &history, session_order, false);
+    expect_no_order("the whole example is not sequentially consistent", &history, session_order);
 }

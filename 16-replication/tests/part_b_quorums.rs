@@ -1,4 +1,8 @@
 //! Part B: the replica, the quorum client, and the schedule that shows its limit.
+//!
+//! A message arrives only when a test delivers it. `exchange` is one round trip between a client and some
+//! replicas. `perform` invokes an operation, and exchanges messages with the given replicas until it
+//! completes. `lose` drops the messages in flight to and from a client.
 
 mod schedules;
 mod shrinking;
@@ -10,23 +14,24 @@ use replication::node::Node;
 use replication::rules::{Model, goal};
 use replication::schedule::Step;
 use replication::setup::Protocol;
-use schedules::{Run, Store, properties, read, write};
+use schedules::properties::AfterWrite;
+use schedules::{C1, C2, C3, C4, R1, R2, R3, Run, Store, properties, read, write};
 use simnet::random::Purpose;
 use simnet::{Campaign, DiskOutcome, Judgement, NodeId, Random, Solo, rule, this_test};
 use std::collections::{BTreeMap, BTreeSet};
 
 const KEYS: [Key; 3] = ['x', 'y', 'z'];
 
-fn store(replicas: u32, read_quorum: u32, write_quorum: u32) -> Store {
-    Store::Quorum { replicas, read_quorum, write_quorum }
+#[derive(Clone, Copy, PartialEq)]
+enum Crashes {
+    Never,
+    AtRandom,
 }
 
-fn version(time: u64, tie_breaker: u64, value: u64) -> Version {
-    Version { tag: Tag(time, tie_breaker), value }
-}
-
-/// Sends random `Store`s to one replica, and queries every key after each of them.
-fn check_replica(rule: &str, crashes: bool) {
+/// Sends random `Store`s to one replica. Checks that it acknowledges each, and then reports the version with
+/// the highest tag for every key.
+fn expect_highest_tags_kept(rule: &str, crashes: Crashes) {
+    let may_crash = crashes == Crashes::AtRandom;
     for seed in 0..100 {
         let random = &mut Random::new(seed, Purpose::Workload);
         let (mut replica, _) = Solo::start(NodeId(0), Node::replica);
@@ -47,7 +52,7 @@ fn check_replica(rule: &str, crashes: bool) {
                 replies.iter().find(|reply| reply.to == client && reply.message == Message::Stored { id });
             let expected = format!("a Stored with {id:?} to {client}, after {steps:?}");
             rule::expect_that("a replica acknowledges every Store", &expected, ack.is_some(), &replies);
-            if crashes {
+            if may_crash {
                 let is_durable = replies.iter().all(|reply| reply.durable);
                 let rule = "a replica writes and syncs a version before it acknowledges it";
                 rule::expect_that(rule, "a reply that is sent after the sync", is_durable, &replies);
@@ -57,7 +62,7 @@ fn check_replica(rule: &str, crashes: bool) {
             if sent.tag > kept.tag {
                 *kept = sent;
             }
-            while crashes && random.between(0..3) == 0 {
+            while may_crash && random.between(0..3) == 0 {
                 steps.push("crash".to_owned());
                 replica.crash_and_restart(DiskOutcome::LoseUnsynced);
             }
@@ -77,33 +82,45 @@ fn check_replica(rule: &str, crashes: bool) {
     }
 }
 
+/// One replica receives 12 `Store`s with random keys and tags, for each of 100 seeds. It must acknowledge
+/// every one, even an outdated one, and answer each `Query` with the highest tag that it has received for the
+/// key.
 #[test]
 fn part_b_replica_keeps_the_highest_tag_and_always_acknowledges() {
-    check_replica("a replica reports the version with the highest tag", false);
+    let rule = "a replica reports the version with the highest tag";
+    expect_highest_tags_kept(rule, Crashes::Never);
 }
 
+/// One replica receives random `Store`s, and often crashes right after one, which loses its unsynced writes.
+/// It must sync before each acknowledgment, and still answer each `Query` with the highest tag.
 #[test]
 fn part_b_acknowledged_write_survives_a_crash() {
-    check_replica("a replica reports the version with the highest tag, even after a crash", true);
+    let rule = "a replica reports the version with the highest tag, even after a crash";
+    expect_highest_tags_kept(rule, Crashes::AtRandom);
 }
 
+/// For every N up to 5, every R and W, and every quorum, c1 performs one read or write. The operation must
+/// still be in progress (`None`) while one reply is missing, and complete with that reply.
 #[test]
 fn part_b_operation_needs_one_round_trip_to_its_quorum() {
     let rule = "an operation completes exactly when R or W replicas have replied";
     for replicas in 1..=5 {
         for read_quorum in 1..=replicas {
             for write_quorum in 1..=replicas {
-                let store = store(replicas, read_quorum, write_quorum);
+                let store = Store::Quorum { replicas, read_quorum, write_quorum };
                 for (request, response) in
                     [(read('x'), Response::Value(0)), (write('y', 8), Response::Written)]
                 {
                     for quorum in store.quorums(request) {
                         let mut run = Run::new(store);
-                        run.invoke(1, request);
-                        run.exchange(1, &quorum[1..]);
-                        run.expect_response(rule, 1, None);
-                        run.exchange(1, &quorum[..1]);
-                        run.expect_response(rule, 1, Some(response));
+                        let (last_to_reply, others) = quorum.split_at(1);
+                        run.invoke(C1, request);
+
+                        run.exchange(C1, others);
+                        run.expect_response(rule, C1, None);
+
+                        run.exchange(C1, last_to_reply);
+                        run.expect_response(rule, C1, Some(response));
                     }
                 }
             }
@@ -111,27 +128,36 @@ fn part_b_operation_needs_one_round_trip_to_its_quorum() {
     }
 }
 
+/// One replica of c1's read quorum holds the newest version of y, and the others hold stale ones. The read
+/// must return the newest value after one round trip, and a second round trip must bring it to the whole
+/// quorum.
 #[test]
 fn part_b_read_returns_the_highest_tag_and_repairs_stale_replicas() {
-    let newest = version(7, 5, 20);
-    let stale_versions = [Version::default(), version(6, 9, 30), version(7, 4, 10), version(2, 2, 20)];
-    for size in 2..=4 {
-        let quorum: Vec<u32> = (2..2 + size).collect();
+    // A tag is a time and a tie-breaker.
+    let newest = Version { tag: Tag(7, 5), value: 20 };
+    let higher_tie_breaker_and_value = Version { tag: Tag(6, 9), value: 30 };
+    let same_time = Version { tag: Tag(7, 4), value: 10 };
+    let same_value = Version { tag: Tag(2, 2), value: 20 };
+    let stale_versions = [Version::default(), higher_tie_breaker_and_value, same_time, same_value];
+
+    for read_quorum in 2..=4 {
+        let quorum: Vec<u32> = (R2..R2 + read_quorum).collect();
         for &holder in &quorum {
             // The stale replicas all have the same version in some runs, and different ones in others.
+            // `first` and `stride` select them from `stale_versions`.
             for (first, stride) in [(0, 0), (1, 0), (2, 0), (3, 0), (0, 1), (2, 1)] {
-                let mut run = Run::new(store(5, size, 1));
+                let mut run = Run::new(Store::Quorum { replicas: 5, read_quorum, write_quorum: 1 });
                 for &replica in &quorum {
                     let stale = stale_versions[(first + stride * replica as usize) % stale_versions.len()];
                     run.preload(&[replica], 'y', if replica == holder { newest } else { stale });
                 }
 
-                run.invoke(1, read('y'));
-                run.exchange(1, &quorum);
+                run.invoke(C1, read('y'));
+                run.exchange(C1, &quorum);
                 let rule = "a read returns the value with the highest tag, without waiting for its repair";
-                run.expect_response(rule, 1, Some(Response::Value(newest.value)));
+                run.expect_response(rule, C1, Some(Response::Value(newest.value)));
 
-                run.exchange(1, &quorum);
+                run.exchange(C1, &quorum);
                 for &replica in &quorum {
                     let got = run.version_at(replica, 'y');
                     run.expect(
@@ -145,70 +171,106 @@ fn part_b_read_returns_the_highest_tag_and_repairs_stale_replicas() {
     }
 }
 
+/// No two writes may share a tag, and a write that is invoked later must have a higher one. Each write
+/// reaches one replica, and each read asks all three, so a read returns the value with the highest tag.
 #[test]
 fn part_b_tags_are_unique_and_follow_the_clock() {
-    let store = store(3, 3, 1);
-    properties::uses_unique_tags(store, &[1, 2, 3, 4], |_, _| {});
-    properties::uses_unique_tags(store, &[1, 1, 1, 1], |_, _| {});
-    properties::uses_unique_tags(store, &[2, 2, 2, 2], Run::restart_client);
+    let store = Store::Quorum { replicas: 3, read_quorum: 3, write_quorum: 1 };
+
+    // The listed clients each start a write while their clocks show the same time.
+    properties::uses_unique_tags(store, &[C1, C2, C3, C4], AfterWrite::KeepRunning);
+    properties::uses_unique_tags(store, &[C1, C1, C1, C1], AfterWrite::KeepRunning);
+    properties::uses_unique_tags(store, &[C2, C2, C2, C2], AfterWrite::Restart);
 
     // The writes are only microseconds apart, and each reaches just one replica.
     let mut run = Run::new(store);
     for (client, replica, value) in
-        [(3, 1, 50), (1, 2, 40), (4, 3, u64::MAX), (2, 1, 0), (2, 2, 9), (1, 3, 8)]
+        [(C3, R1, 50), (C1, R2, 40), (C4, R3, u64::MAX), (C2, R1, 0), (C2, R2, 9), (C1, R3, 8)]
     {
         run.perform(client, write('x', value), &[replica]);
         run.lose(client);
-        run.perform(4, read('x'), &[1, 2, 3]);
-        run.lose(4);
-        run.expect_response("a later write has a higher tag", 4, Some(Response::Value(value)));
+
+        run.perform(C4, read('x'), &[R1, R2, R3]);
+        run.lose(C4);
+        run.expect_response("a later write has a higher tag", C4, Some(Response::Value(value)));
     }
 
     // Many operations within one microsecond must not move a client's tags ahead of its clock.
     let mut run = Run::new(store);
-    run.stop_clock(1, 5_000);
+    let now_us = 5_000;
+    run.stop_clock(C1, now_us);
     for value in 1..=5 {
-        run.perform(1, write('x', value), &[1]);
-        run.lose(1);
-        run.perform(1, read('x'), &[1, 2, 3]);
-        run.lose(1);
+        run.perform(C1, write('x', value), &[R1]);
+        run.lose(C1);
+        run.perform(C1, read('x'), &[R1, R2, R3]);
+        run.lose(C1);
     }
 
-    run.stop_clock(2, 5_001);
-    run.perform(2, write('x', 9), &[2]);
-    run.perform(2, read('x'), &[1, 2, 3]);
+    run.stop_clock(C2, now_us + 1);
+    run.perform(C2, write('x', 9), &[R2]);
+    run.perform(C2, read('x'), &[R1, R2, R3]);
     let rule = "a write that is invoked at a later microsecond has a higher tag";
-    run.expect_response(rule, 2, Some(Response::Value(9)));
+    run.expect_response(rule, C2, Some(Response::Value(9)));
 }
 
+/// All replicas of a quorum but one reply again and again. A read or write must stay in progress until the
+/// last replica replies, because duplicates do not make a quorum.
 #[test]
 fn part_b_quorum_counts_distinct_replicas() {
-    for store in [store(3, 2, 2), store(4, 2, 3), store(5, 4, 2), store(5, 5, 5)] {
+    for store in [
+        Store::Quorum { replicas: 3, read_quorum: 2, write_quorum: 2 },
+        Store::Quorum { replicas: 4, read_quorum: 2, write_quorum: 3 },
+        Store::Quorum { replicas: 5, read_quorum: 4, write_quorum: 2 },
+        Store::Quorum { replicas: 5, read_quorum: 5, write_quorum: 5 },
+    ] {
         properties::counts_distinct_replicas(store);
     }
 }
 
+/// A client completes an operation, abandons it or crashes, and then starts another. The replies to the first
+/// one arrive again, and must neither complete the second one nor change its result.
 #[test]
 fn part_b_replies_to_earlier_operations_are_ignored() {
-    for store in [store(1, 1, 1), store(3, 2, 2), store(4, 2, 3), store(5, 4, 2)] {
+    for store in [
+        Store::Quorum { replicas: 1, read_quorum: 1, write_quorum: 1 },
+        Store::Quorum { replicas: 3, read_quorum: 2, write_quorum: 2 },
+        Store::Quorum { replicas: 4, read_quorum: 2, write_quorum: 3 },
+        Store::Quorum { replicas: 5, read_quorum: 4, write_quorum: 2 },
+    ] {
         properties::ignores_earlier_replies(store);
     }
 }
 
+/// Before each reply, all of a client's messages are lost 4 times, and `tick` is called after each loss. The
+/// operation must complete with one reply from each replica of a quorum, and a write must keep its tag.
 #[test]
 fn part_b_tick_repairs_any_loss() {
-    for store in [store(1, 1, 1), store(3, 2, 2), store(4, 1, 4), store(5, 4, 2)] {
+    for store in [
+        Store::Quorum { replicas: 1, read_quorum: 1, write_quorum: 1 },
+        Store::Quorum { replicas: 3, read_quorum: 2, write_quorum: 2 },
+        Store::Quorum { replicas: 4, read_quorum: 1, write_quorum: 4 },
+        Store::Quorum { replicas: 5, read_quorum: 4, write_quorum: 2 },
+    ] {
         properties::retransmits(store);
     }
 }
 
+/// With R + W = N + 1, every history must be regular: first in random schedules of 2 to 5 replicas, and then
+/// in storms, in some of which a client crashes during a write or abandons it.
 #[test]
 fn part_b_overlapping_quorums_are_regular_in_any_storm() {
-    schedules::random::check_schedules(500, Model::Regular, |random| {
+    let schedule_count = 500;
+    schedules::random::check_schedules(schedule_count, Model::Regular, |random| {
         let replicas = random.between(2..6);
         let read_quorum = random.between(1..replicas + 1);
-        store(replicas as u32, read_quorum as u32, (replicas + 1 - read_quorum) as u32)
+        let write_quorum = replicas + 1 - read_quorum;
+        Store::Quorum {
+            replicas: replicas as u32,
+            read_quorum: read_quorum as u32,
+            write_quorum: write_quorum as u32,
+        }
     });
+
     Campaign::new(this_test!())
         .seeds(500)
         .reaching(&[goal::CRASH_IN_WRITE, goal::ABANDONED_WRITE])
@@ -216,6 +278,8 @@ fn part_b_overlapping_quorums_are_regular_in_any_storm() {
         .run(|trial| replication::storm(Protocol::Quorum, trial));
 }
 
+/// Your schedule runs on your quorum store. Its history must be regular but not linearizable. Each write
+/// needs a value of its own, so that a read shows which write it has observed.
 #[test]
 fn part_b_schedule_shows_a_new_old_inversion() {
     let steps = examples::new_old_inversion();
@@ -230,8 +294,9 @@ fn part_b_schedule_shows_a_new_old_inversion() {
         rule::expect_that("the schedule has only reads and distinct writes", expected, is_allowed, step);
     }
 
-    let mut run = Run::new(store(3, 2, 2));
+    let mut run = Run::new(Store::Quorum { replicas: 3, read_quorum: 2, write_quorum: 2 });
     run.play(&steps);
+
     run.expect_model(Model::Regular);
     if !matches!(Model::Linearizable.check(run.history()), Judgement::Broken(_)) {
         let expected = "a read of a new value, and a read of an older one that starts after it has ended";

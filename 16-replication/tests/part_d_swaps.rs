@@ -63,8 +63,8 @@ fn interleave(proposals: &[Value], turns: &[usize]) -> Outcome {
     Outcome { decisions, steps: steps.collect() }
 }
 
-/// Checks every interleaving that starts with `turns`.
-fn explore(proposals: &[Value], turns: &mut Vec<usize>) {
+/// Checks agreement, validity and the limit on operations, in every interleaving that starts with `turns`.
+fn expect_consensus(proposals: &[Value], turns: &mut Vec<usize>) {
     let Outcome { decisions, steps } = interleave(proposals, turns);
     let require = |holds: bool, rule: &str, expected: &str| {
         if !holds {
@@ -97,15 +97,18 @@ fn explore(proposals: &[Value], turns: &mut Vec<usize>) {
                 "a result after at most 3 operations",
             );
             turns.push(process);
-            explore(proposals, turns);
+            expect_consensus(proposals, turns);
             turns.pop();
         }
     }
 }
 
+/// Each list has the proposals of 1 to 3 processes, which call `propose` on one register. In every
+/// interleaving of their operations, all must return the same proposal, after at most 3 operations each.
 #[test]
 fn part_d_consensus_from_cas_agrees_in_every_interleaving() {
     for proposals in [&[4][..], &[1, 2], &[9, 9], &[u64::MAX, 1], &[30, 10, 20], &[5, 6, 5]] {
-        explore(proposals, &mut Vec::new());
+        let mut turns_taken = Vec::new();
+        expect_consensus(proposals, &mut turns_taken);
     }
 }

@@ -2,6 +2,10 @@
 //!
 //! Most tests call the replicas directly. They never inspect a token or an update, but record a history and
 //! check it.
+//!
+//! `run.write(C1, first, 'x', 1)` is c1's `w(x,1)` at the replica `first`. Its update reaches another replica
+//! only through `run.deliver_update_of(1, other)`, which identifies the write by its value. After each write
+//! and delivery, a new session reads every key at that replica, so the history shows what is visible there.
 
 mod orders;
 mod repeated_values;
@@ -16,6 +20,15 @@ use simnet::lab::TestCase;
 use simnet::random::Purpose;
 use simnet::{Campaign, Chance, Judgement, Random, Violation, rule, this_test};
 use std::collections::{BTreeMap, BTreeSet};
+
+const C1: u32 = 1;
+const C2: u32 = 2;
+const C3: u32 = 3;
+
+const R1: usize = 1;
+const R2: usize = 2;
+const R3: usize = 3;
+const R4: usize = 4;
 
 const STICKY: &str = "a replica serves a session that has used no other replica";
 const CAUGHT_UP: &str = "a replica serves a session once it has all updates that the session could depend on";
@@ -58,7 +71,7 @@ struct Run {
 }
 
 impl Run {
-    fn new(replicas: usize) -> Self {
+    fn with_replicas(replicas: usize) -> Self {
         Run {
             replicas: (1..=replicas)
                 .map(|number| (number, CausalReplica::new(number - 1, replicas)))
@@ -97,7 +110,7 @@ impl Run {
     }
 
     /// Delivers the update of the write of `value`, unless there is none or `replica` has created it.
-    fn deliver(&mut self, value: Value, replica: usize) {
+    fn deliver_update_of(&mut self, value: Value, replica: usize) {
         let Some(write) = self.writes.iter_mut().find(|write| write.value == value) else { return };
         if write.origin == replica {
             return;
@@ -213,7 +226,7 @@ impl Run {
         for &replica in &replicas {
             let missing = self.writes.iter().rev().filter(|write| !write.holders.contains(&replica));
             for value in missing.map(|write| write.value).collect::<Vec<_>>() {
-                self.deliver(value, replica);
+                self.deliver_update_of(value, replica);
             }
         }
 
@@ -237,8 +250,10 @@ impl Run {
         self.violation
     }
 
+    /// Panics unless the history is causally consistent, no request has waited without a reason, and the
+    /// replicas converge once all updates have arrived.
     #[track_caller]
-    fn must_hold(self) {
+    fn expect_causal_and_convergent(self) {
         if let Some(violation) = self.finish() {
             panic!("{violation}");
         }
@@ -257,41 +272,46 @@ fn permutations<T: Copy>(items: &[T]) -> Vec<Vec<T>> {
     }
 }
 
-/// Runs `test` on 3 replicas, with every assignment of them to its three roles.
-fn with_any_replicas(test: impl Fn(&mut Run, [usize; 3])) {
-    for replicas in permutations(&[1, 2, 3]) {
-        let mut run = Run::new(3);
-        test(&mut run, [replicas[0], replicas[1], replicas[2]]);
-        run.must_hold();
-    }
+/// Returns every order of 3 replicas, so that a test can try each replica in each role.
+fn role_assignments() -> Vec<[usize; 3]> {
+    permutations(&[R1, R2, R3]).iter().map(|order| [order[0], order[1], order[2]]).collect()
 }
 
+/// c1 and c2 each use only one replica, and the replicas are partitioned. The final check fails if any of
+/// their requests had to wait, because a sticky session cannot be ahead of its replica.
 #[test]
 fn part_e_sticky_client_is_served_during_a_partition() {
-    with_any_replicas(|run, [first, second, _]| {
-        run.read(1, first, 'x');
+    for [first, second, _] in role_assignments() {
+        let mut run = Run::with_replicas(3);
+
+        run.read(C1, first, 'x');
         for value in [5, 3, 8] {
-            run.write(1, first, 'x', value);
-            run.write(2, second, 'x', value + 10);
-            run.write(2, second, 'y', value + 20);
-            run.read(1, first, 'x');
-            run.read(2, second, 'x');
+            run.write(C1, first, 'x', value);
+            run.write(C2, second, 'x', value + 10);
+            run.write(C2, second, 'y', value + 20);
+            run.read(C1, first, 'x');
+            run.read(C2, second, 'x');
         }
 
         // An update that cannot be applied yet does not block the replica either.
-        run.deliver(28, first);
-        run.write(1, first, 'y', 40);
-        run.read(1, first, 'y');
-        run.read(3, first, 'z');
-    });
+        let last_value_of_c2 = 28;
+        run.deliver_update_of(last_value_of_c2, first);
+        run.write(C1, first, 'y', 40);
+        run.read(C1, first, 'y');
+        run.read(C3, first, 'z');
+
+        run.expect_causal_and_convergent();
+    }
 
     // The checker for histories needs distinct values, so this case is tested by itself.
-    let mut replicas = [0, 1].map(|index| CausalReplica::new(index, 2));
+    let replica_count = 2;
+    let mut replicas = [0, 1].map(|index| CausalReplica::new(index, replica_count));
     let mut token = Token::default();
     for value in [7, 7, 0, u64::MAX, 7, 0] {
         let update = replicas[0].write('x', value, &mut token);
         rule::expect_that(STICKY, "an update", update.is_some(), &update);
         replicas[1].receive(update.expect("there is an update"));
+
         for replica in &replicas {
             let rule = "a session reads its own latest write, also of a repeated value or of 0";
             rule::expect(rule, Some(value), replica.read('x', &mut token.clone()));
@@ -299,164 +319,229 @@ fn part_e_sticky_client_is_served_during_a_partition() {
     }
 }
 
+/// An update reaches a replica before a write in its causal past does. After each delivery, a new session
+/// reads every key there. If it sees the update without that write, the history is not causally consistent.
 #[test]
 fn part_e_update_waits_for_its_dependencies() {
-    // The dependency is an earlier write of the same session.
-    with_any_replicas(|run, [origin, receiver, _]| {
-        run.write(1, origin, 'x', 1);
-        run.write(1, origin, 'y', 2);
-        run.deliver(2, receiver);
-    });
+    // The dependency is an earlier write of the same session: y = 2 must wait for x = 1.
+    for [origin, receiver, _] in role_assignments() {
+        let mut run = Run::with_replicas(3);
 
-    // The dependency is a write of another replica, which the session has read.
-    with_any_replicas(|run, [first, second, third]| {
-        run.write(1, first, 'x', 1);
-        run.deliver(1, second);
-        run.read(2, second, 'x');
-        run.write(2, second, 'y', 2);
-        run.deliver(2, third);
-    });
+        run.write(C1, origin, 'x', 1);
+        run.write(C1, origin, 'y', 2);
+        run.deliver_update_of(2, receiver);
 
-    // The receiver has an earlier update of the first replica, and as many of its own as it lacks.
-    with_any_replicas(|run, [first, second, third]| {
-        run.write(1, first, 'x', 1);
-        run.write(1, first, 'x', 2);
-        run.write(3, third, 'z', 3);
-        run.deliver(1, second);
-        run.deliver(2, second);
-        run.deliver(1, third);
-        run.read(2, second, 'x');
-        run.write(2, second, 'y', 4);
-        run.deliver(4, third);
-    });
+        run.expect_causal_and_convergent();
+    }
+
+    // The dependency is a write of another replica, which the session has read: y = 2 must wait for x = 1.
+    for [first, second, third] in role_assignments() {
+        let mut run = Run::with_replicas(3);
+
+        run.write(C1, first, 'x', 1);
+        run.deliver_update_of(1, second);
+        run.read(C2, second, 'x');
+        run.write(C2, second, 'y', 2);
+        run.deliver_update_of(2, third);
+
+        run.expect_causal_and_convergent();
+    }
+
+    // The receiver has an earlier update of the first replica, and as many of its own as it lacks. So
+    // counting updates is not enough: y = 4 must wait for x = 2.
+    for [first, second, third] in role_assignments() {
+        let mut run = Run::with_replicas(3);
+
+        run.write(C1, first, 'x', 1);
+        run.write(C1, first, 'x', 2);
+        run.write(C3, third, 'z', 3);
+        run.deliver_update_of(1, second);
+        run.deliver_update_of(2, second);
+        run.deliver_update_of(1, third);
+        run.read(C2, second, 'x');
+        run.write(C2, second, 'y', 4);
+        run.deliver_update_of(4, third);
+
+        run.expect_causal_and_convergent();
+    }
 }
 
+/// c1 writes the values 1 to 5 at r1, r3 and r4. Their updates reach r2 in every possible order, with
+/// duplicates. r2 must apply each one once, and only after all earlier ones.
 #[test]
 fn part_e_updates_are_applied_once_in_any_arrival_order() {
     for arrivals in permutations(&[1, 2, 3, 4, 5]) {
         // Each write depends on the previous one.
-        let mut run = Run::new(4);
-        for (value, (origin, key)) in (1..).zip([(3, 'x'), (1, 'y'), (1, 'x'), (4, 'z'), (3, 'y')]) {
+        let mut run = Run::with_replicas(4);
+        for (value, (origin, key)) in (1..).zip([(R3, 'x'), (R1, 'y'), (R1, 'x'), (R4, 'z'), (R3, 'y')]) {
             for earlier in 1..value {
-                run.deliver(earlier, origin);
+                run.deliver_update_of(earlier, origin);
             }
-            run.write(1, origin, key, value);
+            run.write(C1, origin, key, value);
         }
 
         for (position, &value) in arrivals.iter().enumerate() {
-            run.deliver(value, 2);
+            run.deliver_update_of(value, R2);
+            // The later half of the updates that have arrived so far arrives again.
             for &duplicate in &arrivals[position / 2..=position] {
-                run.deliver(duplicate, 2);
+                run.deliver_update_of(duplicate, R2);
             }
-            run.read(1, 2, 'x');
+            run.read(C1, R2, 'x');
         }
-        run.write(1, 3, 'z', 6);
-        run.write(1, 3, 'x', 7);
-        run.must_hold();
+
+        // If r2 has counted a duplicate as a new update, it mishandles these two in the final check.
+        run.write(C1, R3, 'z', 6);
+        run.write(C1, R3, 'x', 7);
+
+        run.expect_causal_and_convergent();
     }
 }
 
+/// c2 reads x and then overwrites it with 1. The final check delivers all updates, and every replica must
+/// then return 1, so a write needs a timestamp above all that its replica has applied.
 #[test]
 fn part_e_overwrite_wins_on_every_replica() {
     // The replica of the overwrite has executed fewer writes than that of the overwritten value.
-    with_any_replicas(|run, [busy, idle, _]| {
+    for [busy, idle, _] in role_assignments() {
+        let mut run = Run::with_replicas(3);
+
         for value in [9, 8, 7, 6] {
-            run.write(1, busy, 'x', value);
-            run.deliver(value, idle);
+            run.write(C1, busy, 'x', value);
+            run.deliver_update_of(value, idle);
         }
-        run.read(2, idle, 'x');
-        run.write(2, idle, 'x', 1);
-    });
+        run.read(C2, idle, 'x');
+        run.write(C2, idle, 'x', 1);
+
+        run.expect_causal_and_convergent();
+    }
 
     // The update that arrives last is older than the overwritten one.
-    with_any_replicas(|run, [busy, slow, idle]| {
-        run.write(3, slow, 'y', 5);
+    for [busy, slow, idle] in role_assignments() {
+        let mut run = Run::with_replicas(3);
+
+        run.write(C3, slow, 'y', 5);
         for value in [9, 8, 7] {
-            run.write(1, busy, 'x', value);
-            run.deliver(value, idle);
+            run.write(C1, busy, 'x', value);
+            run.deliver_update_of(value, idle);
         }
-        run.deliver(5, idle);
-        run.read(2, idle, 'x');
-        run.write(2, idle, 'x', 1);
-    });
+        run.deliver_update_of(5, idle);
+        run.read(C2, idle, 'x');
+        run.write(C2, idle, 'x', 1);
 
-    // Concurrent writes arrive in different orders.
-    with_any_replicas(|run, [first, second, third]| {
-        run.write(1, first, 'x', 1);
-        run.write(2, second, 'x', 2);
-        run.write(3, third, 'x', 3);
-    });
-}
+        run.expect_causal_and_convergent();
+    }
 
-#[test]
-fn part_e_read_your_writes_and_monotonic_reads() {
-    with_any_replicas(|run, [first, second, _]| {
-        run.write(1, first, 'x', 1);
-        run.read(1, second, 'x');
-        run.deliver(1, second);
-        run.write(1, first, 'x', 2);
-        run.write(2, second, 'y', 3);
-        run.read(1, second, 'x');
-    });
+    // Concurrent writes arrive in different orders. Any of them may win, but the same one on every replica.
+    for [first, second, third] in role_assignments() {
+        let mut run = Run::with_replicas(3);
 
-    with_any_replicas(|run, [first, second, third]| {
-        run.write(1, first, 'x', 1);
-        run.write(1, first, 'y', 2);
-        run.deliver(1, second);
-        run.deliver(2, second);
-        run.read(2, second, 'y');
-        run.read(2, third, 'y');
-        run.read(2, third, 'x');
-        run.read(2, third, 'z');
-        run.read(2, third, 'x');
-        run.deliver(1, third);
-        run.read(2, third, 'y');
-    });
-}
+        run.write(C1, first, 'x', 1);
+        run.write(C2, second, 'x', 2);
+        run.write(C3, third, 'x', 3);
 
-#[test]
-fn part_e_monotonic_writes_and_writes_follow_reads() {
-    for key in ['x', 'y'] {
-        with_any_replicas(|run, [first, second, third]| {
-            run.write(2, first, 'z', 9);
-            run.write(1, first, 'x', 1);
-            run.write(1, second, key, 2);
-            run.deliver(2, third);
-            run.deliver(9, second);
-            run.deliver(1, second);
-            run.write(1, second, key, 3);
-        });
-
-        with_any_replicas(|run, [first, second, third]| {
-            run.write(1, first, 'z', 9);
-            run.write(1, first, 'x', 1);
-            run.read(2, first, 'x');
-            run.write(2, second, key, 2);
-            run.deliver(2, third);
-        });
+        run.expect_causal_and_convergent();
     }
 }
 
+/// A session moves to a replica that lacks a write which the session has performed or read. That replica may
+/// make a read wait, but if it returns an older value, the history is not causally consistent.
+#[test]
+fn part_e_read_your_writes_and_monotonic_reads() {
+    // Read your writes: c1 reads at `second`, which lacks its latest write both times. The write of c2 there
+    // does not make up for it.
+    for [first, second, _] in role_assignments() {
+        let mut run = Run::with_replicas(3);
+
+        run.write(C1, first, 'x', 1);
+        run.read(C1, second, 'x');
+        run.deliver_update_of(1, second);
+        run.write(C1, first, 'x', 2);
+        run.write(C2, second, 'y', 3);
+        run.read(C1, second, 'x');
+
+        run.expect_causal_and_convergent();
+    }
+
+    // Monotonic reads: c2 has read y = 2, and moves to `third`, which receives at most the earlier x = 1.
+    for [first, second, third] in role_assignments() {
+        let mut run = Run::with_replicas(3);
+
+        run.write(C1, first, 'x', 1);
+        run.write(C1, first, 'y', 2);
+        run.deliver_update_of(1, second);
+        run.deliver_update_of(2, second);
+        run.read(C2, second, 'y');
+        run.read(C2, third, 'y');
+        run.read(C2, third, 'x');
+        run.read(C2, third, 'z');
+        run.read(C2, third, 'x');
+        run.deliver_update_of(1, third);
+        run.read(C2, third, 'y');
+
+        run.expect_causal_and_convergent();
+    }
+}
+
+/// A session has written or read x = 1, and then writes 2 at a replica that lacks that update. The replica
+/// may make the write wait. If it does not, no replica may show the 2 without the 1, or let the 1 overwrite
+/// it.
+#[test]
+fn part_e_monotonic_writes_and_writes_follow_reads() {
+    for key in ['x', 'y'] {
+        // Monotonic writes: c1 has written x = 1. It writes again once `second` has caught up.
+        for [first, second, third] in role_assignments() {
+            let mut run = Run::with_replicas(3);
+
+            run.write(C2, first, 'z', 9);
+            run.write(C1, first, 'x', 1);
+            run.write(C1, second, key, 2);
+            run.deliver_update_of(2, third);
+            run.deliver_update_of(9, second);
+            run.deliver_update_of(1, second);
+            run.write(C1, second, key, 3);
+
+            run.expect_causal_and_convergent();
+        }
+
+        // Writes follow reads: c2 has read x = 1.
+        for [first, second, third] in role_assignments() {
+            let mut run = Run::with_replicas(3);
+
+            run.write(C1, first, 'z', 9);
+            run.write(C1, first, 'x', 1);
+            run.read(C2, first, 'x');
+            run.write(C2, second, key, 2);
+            run.deliver_update_of(2, third);
+
+            run.expect_causal_and_convergent();
+        }
+    }
+}
+
+/// One session performs 400 writes, each at the next replica, and every update arrives at once. The encoded
+/// size of an update or a token may depend on the number of replicas, but not on the number of writes.
 #[test]
 fn part_e_metadata_does_not_grow_with_the_history() {
     for count in [2, 3, 7] {
-        let limit = 64 + 32 * count;
+        let fixed_bytes = 64;
+        let bytes_per_replica = 32;
+        let limit = fixed_bytes + bytes_per_replica * count;
         let mut replicas: Vec<CausalReplica> =
             (0..count).map(|index| CausalReplica::new(index, count)).collect();
         let mut token = Token::default();
+
         for (index, key) in (0..400).zip(('a'..='z').cycle()) {
             let origin = index % count;
-            let update = replicas[origin].write(key, index as u64 + 1, &mut token);
+            let value = index as u64 + 1;
+            let update = replicas[origin].write(key, value, &mut token);
             rule::expect_that(CAUGHT_UP, "an update", update.is_some(), &update);
             let update = update.expect("there is an update");
+
             for receiver in (0..count).filter(|receiver| *receiver != origin) {
                 replicas[receiver].receive(update.clone());
             }
-            rule::expect(
-                VISIBLE,
-                Some(index as u64 + 1),
-                replicas[(origin + 1) % count].read(key, &mut token),
-            );
+            let next_replica = &replicas[(origin + 1) % count];
+            rule::expect(VISIBLE, Some(value), next_replica.read(key, &mut token));
 
             for (name, bytes) in
                 [("update", postcard::to_stdvec(&update)), ("token", postcard::to_stdvec(&token))]
@@ -506,21 +591,24 @@ fn random_actions(replicas: usize, random: &mut Random) -> Vec<Action> {
 }
 
 fn replay(replicas: usize, actions: &[Action]) -> Option<Violation> {
-    let mut run = Run::new(replicas);
+    let mut run = Run::with_replicas(replicas);
     for &action in actions {
         match action {
             Action::Read { session, replica, key } => {
                 run.read(session, replica, key);
             }
             Action::Write { session, replica, key, value } => run.write(session, replica, key, value),
-            Action::Deliver { value, replica } => run.deliver(value, replica),
+            Action::Deliver { value, replica } => run.deliver_update_of(value, replica),
         }
     }
     run.finish()
 }
 
+/// In random schedules and in storms, every history must be causally consistent, and the replicas must
+/// converge once they have all updates.
 #[test]
 fn part_e_causal_and_convergent_in_any_storm() {
+    // Random schedules of 1 to 6 replicas, in which every write has a value of its own.
     for seed in 0..1_000 {
         let random = &mut Random::new(seed, Purpose::Workload);
         let replicas = *random.pick(&[1, 2, 2, 3, 3, 3, 4, 6]);
@@ -529,35 +617,43 @@ fn part_e_causal_and_convergent_in_any_storm() {
             panic!("{}", shrinking::shrink(actions, violation, |actions| replay(replicas, actions)));
         }
     }
-    repeated_values::check_schedules(5_000);
+
+    // Short random schedules in which writes repeat values.
+    let schedule_count = 5_000;
+    repeated_values::check_schedules(schedule_count);
+
+    // Storms, in some of which a session has to wait for a replica that is behind.
     Campaign::new(this_test!())
         .seeds(300)
         .reaching(&[goal::SESSION_WAITS])
         .firing(&["drop", "duplicate", "partition", "slow"])
         .run(|trial| replication::storm(Protocol::Causal, trial));
+
+    // Storms after which the replicas must converge, although the clients have stopped during the faults.
     Campaign::new(this_test!()).seeds(200).run(|trial| {
         let case = TestCase::<CausalSetup>::from_seed(trial.seed);
         case.check_convergence(case.begin(trial))
     });
 }
 
+/// The adversarial search chooses every delivery itself. It fails the test if it finds a run of the causal
+/// store that violates an invariant, such as causal consistency.
 #[test]
 fn part_e_search_finds_no_violation() {
     // A replica that ignores dependencies on a third replica fails only about once in 300,000 events.
-    replication::search(Protocol::Causal, this_test!(), 1_000_000);
+    let max_events = 1_000_000;
+    replication::search(Protocol::Causal, this_test!(), max_events);
 }
 
+/// The provided checker must accept your example as causally consistent, although none of its permutations is
+/// a legal order that preserves session order.
 #[test]
 fn part_e_example_is_causal_but_not_sequential() {
     let history = examples::causal_but_not_sequential();
     orders::expect_well_formed(&history);
+
     if let Judgement::Broken(violation) = Model::Causal.check(&history) {
         panic!("{violation}");
     }
-    orders::expect_order(
-        "the example is not sequentially consistent",
-        &history,
-        orders::session_order,
-        false,
-    );
+    orders::expect_no_order("the example is not sequentially consistent", &history, orders::session_order);
 }

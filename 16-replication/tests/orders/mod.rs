@@ -77,13 +77,19 @@ pub fn fail(rule: &str, expected: &str, got: &str, history: &[Operation]) -> ! {
     panic!("{}", Violation::new(rule, expected, format!("{got}\n{}", draw(history))))
 }
 
-/// Panics unless `history` has a legal order exactly if `is_expected`.
+/// Panics unless `history` has a legal order that preserves `precedes`.
 #[track_caller]
-pub fn expect_order(rule: &str, history: &[Operation], precedes: Precedes, is_expected: bool) {
-    match brute_force(history, precedes) {
-        None if is_expected => fail(rule, "a legal order", "no order exists", history),
-        Some(order) if !is_expected => fail(rule, "no legal order", &describe(history, &order), history),
-        _ => {}
+pub fn expect_order(rule: &str, history: &[Operation], precedes: Precedes) {
+    if brute_force(history, precedes).is_none() {
+        fail(rule, "a legal order", "no order exists", history);
+    }
+}
+
+/// Panics if `history` has a legal order that preserves `precedes`.
+#[track_caller]
+pub fn expect_no_order(rule: &str, history: &[Operation], precedes: Precedes) {
+    if let Some(order) = brute_force(history, precedes) {
+        fail(rule, "no legal order", &describe(history, &order), history);
     }
 }
 

@@ -24,6 +24,17 @@ use std::fmt;
 /// The number of clients in every run.
 pub const CLIENTS: u32 = 4;
 
+pub const C1: u32 = 1;
+pub const C2: u32 = 2;
+pub const C3: u32 = 3;
+pub const C4: u32 = 4;
+
+pub const R1: u32 = 1;
+pub const R2: u32 = 2;
+pub const R3: u32 = 3;
+pub const R4: u32 = 4;
+pub const R5: u32 = 5;
+
 pub const COMPLETES: &str = "an operation completes within its round trips once a quorum replies";
 
 pub fn read(key: Key) -> Request {

@@ -143,9 +143,18 @@ pub fn retransmits(store: Store) {
     }
 }
 
+/// What a writer does after its `Store`s are lost.
+#[derive(Clone, Copy, PartialEq)]
+pub enum AfterWrite {
+    /// It keeps its memory, and abandons the write if it starts another.
+    KeepRunning,
+    /// It crashes, and restarts with only what it has synced.
+    Restart,
+}
+
 /// Starts writes that see the same clock and the same replies, none of which reaches a replica. [`Run`]
 /// checks their tags.
-pub fn uses_unique_tags(store: Store, writers: &[u32], between_writes: fn(&mut Run, u32)) {
+pub fn uses_unique_tags(store: Store, writers: &[u32], after_write: AfterWrite) {
     let quorum = &store.replicas()[..store.quorum(write('x', 1))];
     for clock in [0, 5_000] {
         let mut run = Run::new(store);
@@ -165,7 +174,9 @@ pub fn uses_unique_tags(store: Store, writers: &[u32], between_writes: fn(&mut R
                 );
             }
             run.lose(client);
-            between_writes(&mut run, client);
+            if after_write == AfterWrite::Restart {
+                run.restart_client(client);
+            }
         }
         run.expect_no_violation();
     }

@@ -1,4 +1,7 @@
 //! Part A: leader election with PreVote.
+//!
+//! The member under test is node 0, and the test plays the other members. `at(2, 3)` is the position in term
+//! 2 at index 3, which the handout writes as `2.3`.
 
 mod harness;
 
@@ -57,13 +60,18 @@ fn expect_random_timeouts(whose: &str, election: Duration, waits: &BTreeSet<Dura
     );
 }
 
+/// For three minimum timeouts, collects the first election timeout of 20 members with different seeds, and
+/// then 20 successive timeouts of one member.
 #[test]
 fn part_a_members_wait_for_different_times() {
     for election in [ELECTION, Duration::from_millis(40), Duration::from_secs(2)] {
         let pace = Pace { election, heartbeat: election / 5, ..Pace::default() };
         let mut waits = BTreeSet::new();
         for seed in 0..20 {
-            let make = move || raft::Node::Member(Box::new(raft::Member::new(config(&[0, 1], &[]), 9, pace)));
+            let make = move || {
+                let config = config(&[0, 1], Learners(&[]));
+                raft::Node::Member(Box::new(raft::Member::new(config, KNOWN_NODES, pace)))
+            };
             let (member, _) = Solo::<raft::Node<raft::store::Store>>::start_with(seed, NodeId(0), make);
             let (_, wait) =
                 member.timers().next().expect("a member must set its election timer when it starts");
@@ -72,7 +80,7 @@ fn part_a_members_wait_for_different_times() {
         expect_random_timeouts("different members", election, &waits);
 
         // A learner does not run for election, so provided code only restarts its timer.
-        let mut learner = member_of(config(&[1], &[0]), pace);
+        let mut learner = member_of(config(&[1], Learners(&[0])), pace);
         let mut waits = BTreeSet::new();
         for _ in 0..20 {
             time_out(&mut learner);
@@ -84,14 +92,14 @@ fn part_a_members_wait_for_different_times() {
 
 /// Builds a message from the leader of `term`. Provided code handles an empty snapshot, whereas AppendEntries would need
 /// Part B.
-fn heartbeat(term: u64) -> RaftMessage {
-    Message::InstallSnapshot { term, round: 0, last: at(0, 0), offset: 0, bytes: Vec::new(), done: true }
+fn heartbeat(Term(term): Term) -> RaftMessage {
+    Message::InstallSnapshot { term, round: 0, last: START, offset: 0, bytes: Vec::new(), done: true }
 }
 
 /// Returns a follower of node 2 in term 1.
 fn follower() -> TestMember {
-    let mut member = member(3);
-    member.receive(NodeId(2), heartbeat(1));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(2), heartbeat(Term(1)));
     member
 }
 
@@ -112,9 +120,13 @@ fn expect_timer_is_restarted(rule: &str, member: &TestMember) {
 /// Checks how a voter answers PreVote requests.
 fn check_pre_votes_change_nothing() {
     let mut member = former_leader();
-    member.receive(NodeId(1), request_vote(3, at(2, 1)));
+
+    // The member, whose log ends at `2.1`, gives its real vote of term 3 to node 1.
+    member.receive(NodeId(1), request_vote(Term(3), at(2, 1)));
     let state = |member: &TestMember| (role(member), member.timers().map(|(_, wait)| wait).next());
     let before = state(&member);
+
+    // The requests have a later term, the member's own term, and an outdated log.
     for (term, last, granted) in [(4, at(2, 1), true), (3, at(2, 1), false), (9, at(1, 7), false)] {
         for from in [1, 2] {
             let sent = member.receive(NodeId(from), Message::RequestVote { term, last, poll: Poll::Pre });
@@ -123,24 +135,25 @@ fn check_pre_votes_change_nothing() {
                 "a pre-vote needs a later term and an up-to-date log (here: term {term} and {last:?}, for a voter in term 3 with {:?})",
                 at(2, 1)
             );
-            expect_requests(&rule, &sent, &reply, &[from]);
+            expect_requests(&rule, &sent, &reply, To(&[from]));
         }
     }
     expect_value("answering PreVote changes no state", "role and election timer", before, state(&member));
-    let sent = member.receive(NodeId(2), request_vote(3, at(2, 1)));
-    expect("a granted pre-vote does not replace the member's real vote", refused(3), vote_in(&sent));
+
+    let sent = member.receive(NodeId(2), request_vote(Term(3), at(2, 1)));
+    expect("a granted pre-vote does not replace the member's real vote", refused(Term(3)), vote_in(&sent));
 }
 
 /// Checks both kinds of election, at a follower of node 5 that has voted for it. The other voters are nodes 3 and 5.
 fn check_election_starts_afresh() {
     for poll in [Poll::Real, Poll::Transfer] {
-        let mut member = member_of(config(&[0, 3, 5], &[1]), Pace::default());
+        let mut member = member_of(config(&[0, 3, 5], Learners(&[1])), Pace::default());
         member.advance(ELECTION);
-        member.receive(NodeId(5), request_vote(1, at(0, 0)));
-        member.receive(NodeId(5), heartbeat(1));
+        member.receive(NodeId(5), request_vote(Term(1), START));
+        member.receive(NodeId(5), heartbeat(Term(1)));
         let trigger = if poll == Poll::Real {
             time_out(&mut member);
-            vote(2, Poll::Pre)
+            vote(Term(2), Poll::Pre)
         } else {
             Message::TimeoutNow { term: 1 }
         };
@@ -149,50 +162,63 @@ fn check_election_starts_afresh() {
         let sent = member.receive(NodeId(5), trigger);
 
         let rule = format!("an election with Poll::{poll:?}");
-        let request = Message::RequestVote { term: 2, last: at(0, 0), poll };
-        expect_requests(&format!("{rule} asks every other voter"), &sent, &request, &[3, 5]);
+        let request = Message::RequestVote { term: 2, last: START, poll };
+        expect_requests(&format!("{rule} asks every other voter"), &sent, &request, To(&[3, 5]));
         expect(format!("{rule} moves to the next term"), "candidate in term 2", &*role(&member));
         expect_value(format!("{rule} forgets the leader"), "leader", None, status(&member).leader);
         expect_timer_is_restarted(&format!("{rule} restarts the election timer"), &member);
-        let sent = member.receive(NodeId(5), request_vote(2, at(0, 0)));
-        expect(format!("{rule} replaces the old vote with the member's own"), refused(2), vote_in(&sent));
 
-        member.receive(NodeId(1), vote(2, poll));
+        let sent = member.receive(NodeId(5), request_vote(Term(2), START));
+        expect(
+            format!("{rule} replaces the old vote with the member's own"),
+            refused(Term(2)),
+            vote_in(&sent),
+        );
+
+        member.receive(NodeId(1), vote(Term(2), poll));
         expect_leader(format!("{rule} does not count the vote of a learner"), false, &member);
-        member.receive(NodeId(3), vote(2, poll));
+
+        member.receive(NodeId(3), vote(Term(2), poll));
         expect_leader(format!("{rule} is won with 2 of 3 votes, including the member's own"), true, &member);
     }
 }
 
+/// A member's election timer fires. It starts a PreVote round, which changes neither its term nor its vote,
+/// and starts the election only with a majority of pre-votes.
 #[test]
 fn part_a_candidate_asks_whether_it_would_win_before_it_raises_its_term() {
-    let mut member = member(3);
+    let mut member = member(Voters(3));
     let sent = time_out(&mut member);
-    let pre_vote = Message::RequestVote { term: 1, last: at(0, 0), poll: Poll::Pre };
+    let pre_vote = Message::RequestVote { term: 1, last: START, poll: Poll::Pre };
     let rule = "a pre-candidate sends a PreVote for the next term to every other voter (thesis §9.6)";
-    expect_requests(rule, &sent, &pre_vote, &[1, 2]);
+    expect_requests(rule, &sent, &pre_vote, To(&[1, 2]));
     expect_value("PreVote does not change the term", "term", 0, status(&member).term);
 
+    // This pre-candidate is in term 3, and its only entry is from term 2. One pre-vote completes its
+    // majority.
     let mut member = former_leader();
-    let sent = member.receive(NodeId(1), vote(4, Poll::Pre));
+    let sent = member.receive(NodeId(1), vote(Term(4), Poll::Pre));
     let rule = "a candidate sends RequestVote with its new term and the position of its last entry";
-    expect_requests(rule, &sent, &request_vote(4, at(2, 1)), &[1, 2]);
+    expect_requests(rule, &sent, &request_vote(Term(4), at(2, 1)), To(&[1, 2]));
 
+    // This follower of node 2 times out, votes for node 1 in term 4, and times out again.
     let mut member = follower();
     time_out(&mut member);
     expect_value("a member that times out forgets its leader", "leader", None, status(&member).leader);
-    member.receive(NodeId(1), request_vote(4, at(0, 0)));
+
+    member.receive(NodeId(1), request_vote(Term(4), START));
     time_out(&mut member);
-    let sent = member.receive(NodeId(1), request_vote(4, at(0, 0)));
-    expect("starting a PreVote round does not change the member's vote", granted(4), vote_in(&sent));
+    let sent = member.receive(NodeId(1), request_vote(Term(4), START));
+    expect("starting a PreVote round does not change the member's vote", granted(Term(4)), vote_in(&sent));
 
     check_pre_votes_change_nothing();
     check_election_starts_afresh();
 }
 
+/// A member of five gets the votes of nodes 1 and 2, and a sole voter needs only its own.
 #[test]
 fn part_a_majority_of_the_votes_makes_a_leader() {
-    let (_, sent) = elected(5, Pace::default());
+    let (_, sent) = elected(Voters(5), Pace::default());
     let receivers: BTreeSet<u32> = sent.iter().map(|sent| sent.to.0).collect();
     expect_value(
         "a new leader immediately contacts all other members",
@@ -201,46 +227,52 @@ fn part_a_majority_of_the_votes_makes_a_leader() {
         receivers,
     );
 
-    let mut sole_voter = member(1);
+    let mut sole_voter = member(Voters(1));
     time_out(&mut sole_voter);
     expect("a sole voter wins without any reply", "leader in term 1", &*role(&sole_voter));
 }
 
+/// A member of five needs the votes of two others. It receives duplicates and refusals instead.
 #[test]
 fn part_a_each_voter_counts_once() {
-    let mut member = pre_candidate(5);
-    member.receive(NodeId(1), vote(1, Poll::Pre));
-    member.receive(NodeId(1), vote(1, Poll::Pre));
+    let mut member = pre_candidate(Voters(5));
+    member.receive(NodeId(1), vote(Term(1), Poll::Pre));
+    member.receive(NodeId(1), vote(Term(1), Poll::Pre));
     expect(
         "a duplicate pre-vote counts once, and 2 of 5 are not a majority",
         "pre-candidate in term 0",
         &*role(&member),
     );
-    member.receive(NodeId(2), vote(1, Poll::Pre));
+
+    member.receive(NodeId(2), vote(Term(1), Poll::Pre));
     expect("pre-votes from 3 of 5 voters start the election", "candidate in term 1", &*role(&member));
-    member.receive(NodeId(3), vote(1, Poll::Real));
-    member.receive(NodeId(3), vote(1, Poll::Real));
+
+    member.receive(NodeId(3), vote(Term(1), Poll::Real));
+    member.receive(NodeId(3), vote(Term(1), Poll::Real));
     expect(
         "a duplicate vote counts once, and 2 of 5 are not a majority",
         "candidate in term 1",
         &*role(&member),
     );
+
     member.receive(NodeId(4), Message::Vote { term: 1, poll: Poll::Real, granted: false });
     expect("a refusal does not count as a vote", "candidate in term 1", &*role(&member));
 
     // The election of term 1 fails, and other voters support the next one.
     time_out(&mut member);
-    member.receive(NodeId(1), vote(2, Poll::Pre));
+    member.receive(NodeId(1), vote(Term(2), Poll::Pre));
     expect(
         "a new PreVote round starts with only the member's own vote",
         "pre-candidate in term 1",
         &*role(&member),
     );
-    member.receive(NodeId(2), vote(2, Poll::Pre));
-    member.receive(NodeId(4), vote(2, Poll::Real));
+
+    member.receive(NodeId(2), vote(Term(2), Poll::Pre));
+    member.receive(NodeId(4), vote(Term(2), Poll::Real));
     expect("a new election starts with only the member's own vote", "candidate in term 2", &*role(&member));
+
     member.receive(NodeId(3), Message::Vote { term: 2, poll: Poll::Real, granted: false });
-    member.receive(NodeId(1), vote(2, Poll::Real));
+    member.receive(NodeId(1), vote(Term(2), Poll::Real));
     expect("a refusal does not discard the votes so far", "leader in term 2", &*role(&member));
 }
 
@@ -277,30 +309,30 @@ const LAST: Position = Position { term: 2, index: 3 };
 /// Returns a member in `state`, which has led term 2. Unless it has a recent leader, less than [`ELECTION`] is left of its
 /// election timer.
 fn member_in(state: State) -> TestMember {
-    let mut member = pre_candidate(3);
-    member.receive(NodeId(1), vote(1, Poll::Pre));
-    elect(&mut member, 3, 2);
-    ask(&mut member, 1, Ask::Open);
-    ask(&mut member, 2, Ask::Open);
+    let mut member = pre_candidate(Voters(3));
+    member.receive(NodeId(1), vote(Term(1), Poll::Pre));
+    elect(&mut member, Voters(3), Term(2));
+    ask(&mut member, Tag(1), Ask::Open);
+    ask(&mut member, Tag(2), Ask::Open);
     if state == State::Leader {
         return member;
     }
 
     if state != State::LeaderWithoutContact {
-        member.receive(NodeId(2), heartbeat(4));
+        member.receive(NodeId(2), heartbeat(Term(4)));
     }
     if state == State::FollowerWithRecentLeader {
         return member;
     }
     if matches!(state, State::FollowerThatVotedForNode1 | State::PreCandidateThatVotedForNode1) {
         member.advance(ELECTION);
-        member.receive(NodeId(1), request_vote(4, LAST));
+        member.receive(NodeId(1), request_vote(Term(4), LAST));
     }
     if matches!(state, State::PreCandidate | State::PreCandidateThatVotedForNode1 | State::Candidate) {
         time_out(&mut member);
     }
     if state == State::Candidate {
-        member.receive(NodeId(1), vote(5, Poll::Pre));
+        member.receive(NodeId(1), vote(Term(5), Poll::Pre));
     }
     if state == State::TransferCandidate {
         member.receive(NodeId(2), Message::TimeoutNow { term: 4 });
@@ -348,7 +380,7 @@ fn check_request(state: State, from: u32, term: u64, last: Position, poll: Poll)
             &format!("a grant depends on the term, the earlier vote and the log {here}"),
             &sent,
             &reply,
-            &[from],
+            To(&[from]),
         );
     }
 
@@ -386,7 +418,7 @@ fn check_every_request_in_every_state() {
     for state in STATES {
         let own_term = status(&member_in(state)).term;
         for term in [own_term - 1, own_term, own_term + 1, own_term + 3] {
-            for last in [at(0, 0), at(1, 7), at(2, 2), LAST, at(2, 4), at(3, 1)] {
+            for last in [START, at(1, 7), at(2, 2), LAST, at(2, 4), at(3, 1)] {
                 // A candidate has no entry of the term that it asks for.
                 if last.term >= term {
                     continue;
@@ -402,7 +434,12 @@ fn check_every_request_in_every_state() {
 
 /// Checks members whose configuration is out of date: node 1 may know that it and node 0 are both voters by now.
 fn check_configuration_does_not_affect_the_answer() {
-    for own in [config(&[1, 2], &[0]), config(&[1, 2], &[]), config(&[0, 2], &[1]), config(&[0, 2], &[])] {
+    for own in [
+        config(&[1, 2], Learners(&[0])),
+        config(&[1, 2], Learners(&[])),
+        config(&[0, 2], Learners(&[1])),
+        config(&[0, 2], Learners(&[])),
+    ] {
         for poll in POLLS {
             let mut member = member_of(own.clone(), Pace::default());
             member.advance(ELECTION);
@@ -412,35 +449,47 @@ fn check_configuration_does_not_affect_the_answer() {
             let rule = format!(
                 "a member answers a candidate whatever its own configuration says (here: node 0 with {own:?})"
             );
-            expect_requests(&rule, &sent, &vote(4, poll), &[1]);
+            expect_requests(&rule, &sent, &vote(Term(4), poll), To(&[1]));
         }
     }
 }
 
+/// Nodes 1 and 2 both ask for the member's vote. All logs are empty, so only the term and the earlier vote
+/// decide.
 #[test]
 fn part_a_member_votes_once_a_term() {
-    let mut member = pre_candidate(3);
-    let first = member.receive(NodeId(1), request_vote(4, at(0, 0)));
-    expect("the first candidate of a term gets the vote", granted(4), vote_in(&first));
-    let second = member.receive(NodeId(2), request_vote(4, at(0, 0)));
-    expect("a second candidate of the same term is refused", refused(4), vote_in(&second));
-    let again = member.receive(NodeId(1), request_vote(4, at(0, 0)));
+    let mut member = pre_candidate(Voters(3));
+
+    let first = member.receive(NodeId(1), request_vote(Term(4), START));
+    expect("the first candidate of a term gets the vote", granted(Term(4)), vote_in(&first));
+
+    let second = member.receive(NodeId(2), request_vote(Term(4), START));
+    expect("a second candidate of the same term is refused", refused(Term(4)), vote_in(&second));
+
+    let again = member.receive(NodeId(1), request_vote(Term(4), START));
     expect(
         "a repeated request is granted again, because the reply may have been lost",
-        granted(4),
+        granted(Term(4)),
         vote_in(&again),
     );
-    let next = member.receive(NodeId(2), request_vote(5, at(0, 0)));
-    expect("a member can vote again in a later term", granted(5), vote_in(&next));
-    let stale = member.receive(NodeId(2), request_vote(4, at(0, 0)));
-    expect("a request from an earlier term is refused with the current term", refused(5), vote_in(&stale));
 
-    let mut candidate = pre_candidate(3);
-    candidate.receive(NodeId(1), vote(1, Poll::Pre));
-    let rival = candidate.receive(NodeId(2), request_vote(1, at(0, 0)));
+    let next = member.receive(NodeId(2), request_vote(Term(5), START));
+    expect("a member can vote again in a later term", granted(Term(5)), vote_in(&next));
+
+    let stale = member.receive(NodeId(2), request_vote(Term(4), START));
+    expect(
+        "a request from an earlier term is refused with the current term",
+        refused(Term(5)),
+        vote_in(&stale),
+    );
+
+    // One pre-vote makes this member a candidate in term 1.
+    let mut candidate = pre_candidate(Voters(3));
+    candidate.receive(NodeId(1), vote(Term(1), Poll::Pre));
+    let rival = candidate.receive(NodeId(2), request_vote(Term(1), START));
     expect(
         "a candidate has voted for itself, so it refuses a rival in the same term",
-        refused(1),
+        refused(Term(1)),
         vote_in(&rival),
     );
 
@@ -485,48 +534,56 @@ fn check_every_vote_in_every_state() {
     }
 }
 
+/// A member of three runs for term 1 and then for term 2. A single grant would complete its majority, but it
+/// first receives grants that belong to other rounds.
 #[test]
 fn part_a_votes_of_an_earlier_election_do_not_count() {
-    let mut member = pre_candidate(3);
-    member.receive(NodeId(1), vote(1, Poll::Pre));
+    let mut member = pre_candidate(Voters(3));
+    member.receive(NodeId(1), vote(Term(1), Poll::Pre));
     // The election of term 1 times out, so the next PreVote round is for term 2.
     time_out(&mut member);
     for (term, poll) in [(1, Poll::Pre), (1, Poll::Real), (7, Poll::Pre)] {
-        member.receive(NodeId(1), vote(term, poll));
+        member.receive(NodeId(1), vote(Term(term), poll));
         let rule = format!(
             "{:?} does not count in the PreVote round for term 2, and its term is not adopted",
-            vote(term, poll)
+            vote(Term(term), poll)
         );
         expect(rule, "pre-candidate in term 1", &*role(&member));
     }
-    member.receive(NodeId(1), vote(2, Poll::Pre));
+    member.receive(NodeId(1), vote(Term(2), Poll::Pre));
     expect("the second election is for term 2", "candidate in term 2", &*role(&member));
-    member.receive(NodeId(1), vote(1, Poll::Real));
-    member.receive(NodeId(1), vote(2, Poll::Pre));
+
+    member.receive(NodeId(1), vote(Term(1), Poll::Real));
+    member.receive(NodeId(1), vote(Term(2), Poll::Pre));
     expect_leader(
         "neither a vote from term 1 nor a pre-vote counts in the election of term 2",
         false,
         &member,
     );
-    member.receive(NodeId(1), vote(2, Poll::Real));
+
+    member.receive(NodeId(1), vote(Term(2), Poll::Real));
     expect_leader("a real vote for term 2 completes the majority", true, &member);
 
     check_every_vote_in_every_state();
 }
 
+/// A leader, a pre-candidate and a follower each receive a reply from term 7, which is above their own.
 #[test]
 fn part_a_higher_term_in_an_answer_ends_the_lead() {
-    let (mut leader, _) = elected(3, Pace::default());
-    let result = Appended::Conflicts { prev: 0, hint: at(0, 0) };
+    let (mut leader, _) = elected(Voters(3), Pace::default());
+
+    // Only the term of this rejection matters.
+    let result = Appended::Conflicts { prev: 0, hint: START };
     leader.receive(NodeId(2), Message::Appended { term: 7, round: 0, result });
     let rule = "a leader that sees a higher term in a reply steps down (§5.1)";
     expect(rule, "follower in term 7", &*role(&leader));
 
     for poll in [Poll::Pre, Poll::Real] {
-        let mut member = pre_candidate(3);
+        let mut member = pre_candidate(Voters(3));
         member.receive(NodeId(1), Message::Vote { term: 7, poll, granted: false });
         expect("a candidate adopts the higher term of a refusal", "follower in term 7", &*role(&member));
     }
+
     let mut member = follower();
     member.receive(NodeId(1), Message::Appended { term: 7, round: 0, result });
     expect_value(
@@ -539,27 +596,31 @@ fn part_a_higher_term_in_an_answer_ends_the_lead() {
 
 /// Returns a member in term 3 without a recent leader. Its log has one entry, from when it led term 2.
 fn former_leader() -> TestMember {
-    let mut member = pre_candidate(3);
-    member.receive(NodeId(1), vote(1, Poll::Pre));
+    let mut member = pre_candidate(Voters(3));
+    member.receive(NodeId(1), vote(Term(1), Poll::Pre));
     time_out(&mut member);
-    member.receive(NodeId(1), vote(2, Poll::Pre));
-    member.receive(NodeId(1), vote(2, Poll::Real));
+    member.receive(NodeId(1), vote(Term(2), Poll::Pre));
+    member.receive(NodeId(1), vote(Term(2), Poll::Real));
     expect(
         "a candidate with a majority of the votes becomes leader (§5.2)",
         "leader in term 2",
         &*role(&member),
     );
-    let result = Appended::Conflicts { prev: 0, hint: at(0, 0) };
+
+    let result = Appended::Conflicts { prev: 0, hint: START };
     member.receive(NodeId(2), Message::Appended { term: 3, round: 0, result });
     expect("a leader that sees a higher term steps down (§5.1)", "follower in term 3", &*role(&member));
+
     time_out(&mut member);
     member
 }
 
+/// A follower in term 4, whose log ends at [`LAST`], gets a request for term 5 from candidates whose logs end
+/// at `last`.
 #[test]
 fn part_a_vote_needs_a_log_that_is_up_to_date() {
     for (last, granted) in [
-        (at(0, 0), false),
+        (START, false),
         (at(1, 7), false),
         (at(2, 2), false),
         (LAST, true),
@@ -578,24 +639,31 @@ fn part_a_vote_needs_a_log_that_is_up_to_date() {
     }
 }
 
+/// A member whose log ends at `2.1` refuses a candidate with an outdated log, and then votes for one with a
+/// newer log.
 #[test]
 fn part_a_refused_candidate_keeps_nobody_from_standing() {
     let mut member = former_leader();
+
+    // Part of the timeout passes, so that a restart of the timer is visible.
     member.advance(ELECTION);
     let before = election_timer(&member);
 
-    member.receive(NodeId(2), request_vote(4, at(1, 9)));
+    member.receive(NodeId(2), request_vote(Term(4), at(1, 9)));
     let rule = "refusing a vote does not restart the election timer (Figure 2)";
     expect_value(rule, "timer fires in", before, election_timer(&member));
 
-    member.receive(NodeId(2), request_vote(5, at(2, 2)));
+    member.receive(NodeId(2), request_vote(Term(5), at(2, 2)));
     expect_timer_is_restarted("granting a vote restarts the election timer (Figure 2)", &member);
 }
 
+/// The leader of term 1 has just been elected when node 2 asks for its vote with a higher term and a newer
+/// log. Leader stickiness makes it ignore every request except that of a leadership transfer.
 #[test]
 fn part_a_candidate_does_not_depose_a_new_leader() {
-    let (mut leader, _) = elected(3, Pace::default());
-    let sent = leader.receive(NodeId(2), request_vote(9, at(8, 8)));
+    let (mut leader, _) = elected(Voters(3), Pace::default());
+
+    let sent = leader.receive(NodeId(2), request_vote(Term(9), at(8, 8)));
     let rule = "a member with a recent leader grants neither a vote nor a pre-vote (thesis §4.2.3)";
     expect_no_grant(rule, &sent);
     let request = |poll| Message::RequestVote { term: 9, last: at(8, 8), poll };
@@ -605,9 +673,10 @@ fn part_a_candidate_does_not_depose_a_new_leader() {
         "leader in term 1",
         &*role(&leader),
     );
+
     let sent = leader.receive(NodeId(2), request(Poll::Transfer));
     let rule = "a member votes in a leadership transfer even if it has a recent leader";
-    expect_requests(rule, &sent, &vote(9, Poll::Transfer), &[2]);
+    expect_requests(rule, &sent, &vote(Term(9), Poll::Transfer), To(&[2]));
     let rival = Message::RequestVote { term: 9, last: at(8, 8), poll: Poll::Transfer };
     expect_no_grant(
         "a vote in a leadership transfer is the member's only vote of that term",
@@ -616,7 +685,7 @@ fn part_a_candidate_does_not_depose_a_new_leader() {
 
     // `has_recent_leader` is also true for a member that has just started, although it knows no leader.
     for poll in [Poll::Pre, Poll::Real] {
-        let mut member = member(3);
+        let mut member = member(Voters(3));
         let rule = "a member that has just started ignores candidates, because `has_recent_leader` is true";
         expect_no_grant(rule, &member.receive(NodeId(2), request(poll)));
         expect(rule, "follower in term 0", &*role(&member));

@@ -1,4 +1,8 @@
 //! Part B: the commit rule, replies to clients, and client sessions.
+//!
+//! The member under test is node 0, and the test plays the other members. `at(2, 3)` is the position in term
+//! 2 at index 3, which the handout writes as `2.3`. As in the handout's figures, a list of entries such as
+//! `[1, 1, 2]` gives the term of each entry.
 
 mod harness;
 
@@ -13,6 +17,8 @@ use simnet::random::Purpose;
 use simnet::rule::{expect, expect_that};
 use simnet::{NodeId, Random, RandomSource, StateMachine};
 
+/// Shows the provided store that the members replicate. A `token` is 0 unless the key has a lease, which
+/// these tests do not use.
 #[test]
 fn part_b_service_is_given() {
     let mut store = Store::default();
@@ -59,7 +65,7 @@ fn part_b_majority_decides_how_far_the_log_is_safe() {
             format!("the result is the highest index on a majority of voters that have reached {reached:?}");
         expect_value(rule, "index", safe, config.reached_by_majority(|voter| reached[voter.index()]));
     }
-    let got = config(&[0, 1, 2], &[3, 4]).reached_by_majority(|node| [9, 2, 1, 9, 9][node.index()]);
+    let got = config(&[0, 1, 2], Learners(&[3, 4])).reached_by_majority(|node| [9, 2, 1, 9, 9][node.index()]);
     expect_value(
         "learners do not count: the voters have reached 9, 2 and 1, and 2 learners 9",
         "index",
@@ -70,137 +76,164 @@ fn part_b_majority_decides_how_far_the_log_is_safe() {
         "without voters, the result is the default",
         "index",
         0,
-        config(&[], &[3]).reached_by_majority(|_| 9),
+        config(&[], Learners(&[3])).reached_by_majority(|_| 9),
     );
 
     check_every_combination_of_values();
 }
 
+/// A client asks the leader of term 1 to open a session. The leader's no-op entry has index 1, so the request
+/// gets index 2, which is also the session's id.
 #[test]
 fn part_b_client_is_answered_when_a_majority_has_its_command() {
     let mut leader = leader(raft::Pace::default());
     expect(
         "a client gets no reply while only the leader has its entry",
         vec![],
-        replies_in(&ask(&mut leader, 7, Ask::Open)),
+        replies_in(&ask(&mut leader, Tag(7), Ask::Open)),
     );
-    let sent = leader.receive(NodeId(2), ack(1, 0, 2));
+
+    let sent = leader.receive(NodeId(2), Ack { term: 1, round: 0, index: 2 }.into());
     expect(
         "a client gets its reply once 2 of 3 members have its entry",
-        vec![reply(7, Reply::Opened { session: 2 })],
+        vec![reply(Tag(7), Reply::Opened { session: 2 })],
         replies_in(&sent),
     );
 
-    let (mut leader, _) = elected(5, Pace::default());
-    ask(&mut leader, 7, Ask::Open);
+    // Nodes 1 and 2 of five acknowledge index 2. In between, an older acknowledgment of node 1 arrives.
+    let (mut leader, _) = elected(Voters(5), Pace::default());
+    ask(&mut leader, Tag(7), Ask::Open);
     for (node, index) in [(1, 2), (1, 1), (2, 2)] {
-        leader.receive(NodeId(node), ack(1, 0, index));
+        leader.receive(NodeId(node), Ack { term: 1, round: 0, index }.into());
     }
     expect_commit("a delayed acknowledgment does not lower the follower's matchIndex", 2, &leader);
 
+    // Four requests get the indexes 2 to 5, and node 1 acknowledges all but the last.
     let mut leader = harness::leader(Pace::default());
     for tag in 2..=5 {
-        ask(&mut leader, tag, Ask::Open);
+        ask(&mut leader, Tag(tag), Ask::Open);
     }
-    leader.receive(NodeId(1), ack(1, 0, 4));
+    leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 4 }.into());
     expect_commit("the leader commits all that a majority has, even if its own log is longer", 4, &leader);
 
-    let (mut sole_voter, _) = elected(1, Pace::default());
-    let sent = ask(&mut sole_voter, 7, Ask::Open);
-    expect("a sole voter is a majority", vec![reply(7, Reply::Opened { session: 2 })], replies_in(&sent));
+    let (mut sole_voter, _) = elected(Voters(1), Pace::default());
+    let sent = ask(&mut sole_voter, Tag(7), Ask::Open);
+    expect(
+        "a sole voter is a majority",
+        vec![reply(Tag(7), Reply::Opened { session: 2 })],
+        replies_in(&sent),
+    );
 }
 
 /// The paper's Figure 8 (c): the entry of term 2 is on a majority, but a later leader could still overwrite
 /// it.
 #[test]
 fn part_b_entry_of_an_earlier_term_is_not_committed_by_counting() {
-    let (mut leader, _) = successor(5, &[1, 2], 3);
+    // The leader of term 3 has inherited one entry of term 1 and one of term 2.
+    let (mut leader, _) = successor(Voters(5), &[1, 2], Term(3));
     expect_last("the new leader appends its no-op entry at index 3", at(3, 3), &leader);
-    leader.receive(NodeId(1), ack(3, 0, 2));
-    leader.receive(NodeId(2), ack(3, 0, 2));
+
+    leader.receive(NodeId(1), Ack { term: 3, round: 0, index: 2 }.into());
+    leader.receive(NodeId(2), Ack { term: 3, round: 0, index: 2 }.into());
     expect_commit(
         "an entry of an earlier term is not committed by counting replicas, even on 3 of 5 members (§5.4.2)",
         0,
         &leader,
     );
-    leader.receive(NodeId(1), ack(3, 0, 3));
-    leader.receive(NodeId(2), ack(3, 0, 3));
+
+    leader.receive(NodeId(1), Ack { term: 3, round: 0, index: 3 }.into());
+    leader.receive(NodeId(2), Ack { term: 3, round: 0, index: 3 }.into());
     expect_commit("committing an entry of the current term also commits all earlier entries", 3, &leader);
 
     // This leader has committed and compacted entries 1 to 3 as a follower, and inherits entries 4 and 5.
-    let mut leader = member_with(3, Pace { keep: 1, ..Pace::default() });
-    leader.receive(NodeId(2), entries(1, at(0, 0), &[1, 1, 1, 1, 1], 3));
-    elect(&mut leader, 3, 2);
+    let mut leader = member_with(Voters(3), Pace { keep: 1, ..Pace::default() });
+    leader.receive(NodeId(2), Append { term: 1, prev: START, entries: &[1, 1, 1, 1, 1], commit: 3 }.into());
+    elect(&mut leader, Voters(3), Term(2));
     for index in [1, 4, 5] {
-        leader.receive(NodeId(1), ack(2, 0, index));
+        leader.receive(NodeId(1), Ack { term: 2, round: 0, index }.into());
         let rule =
             format!("a majority for index {index}, from an earlier term, does not change the commit index");
         expect_commit(rule, 3, &leader);
     }
-    leader.receive(NodeId(1), ack(2, 0, 6));
+    leader.receive(NodeId(1), Ack { term: 2, round: 0, index: 6 }.into());
     expect_commit("committing the no-op entry also commits the inherited entries", 6, &leader);
 }
 
+/// A follower has 3 uncommitted entries of term 1 when node 2, the leader of term 2, announces its commit
+/// index.
 #[test]
 fn part_b_follower_commits_only_what_the_leader_has_confirmed() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(1, at(0, 0), &[1, 1, 1], 0));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1, 1, 1], commit: 0 }.into());
     // This heartbeat confirms the follower's log only up to index 1. Entries 2 and 3 may conflict with the
     // new leader's log.
-    member.receive(NodeId(2), entries(2, at(1, 1), &[], 3));
+    member.receive(NodeId(2), Append { term: 2, prev: at(1, 1), entries: &[], commit: 3 }.into());
     expect_commit(
         "a follower commits only up to the last index that the message verifies (§5.3)",
         1,
         &member,
     );
-    member.receive(NodeId(2), entries(2, at(2, 3), &[], 3));
+
+    member.receive(NodeId(2), Append { term: 2, prev: at(2, 3), entries: &[], commit: 3 }.into());
     expect_commit("a rejected message commits nothing", 1, &member);
-    member.receive(NodeId(2), entries(2, at(1, 1), &[2, 2], 2));
+
+    member.receive(NodeId(2), Append { term: 2, prev: at(1, 1), entries: &[2, 2], commit: 2 }.into());
     expect_commit("a follower commits only up to the leader's commit index", 2, &member);
-    member.receive(NodeId(2), entries(2, at(1, 1), &[], 1));
+
+    member.receive(NodeId(2), Append { term: 2, prev: at(1, 1), entries: &[], commit: 1 }.into());
     expect_commit("a delayed message does not lower the commit index", 2, &member);
 }
 
+/// A client contacts a follower before and after the follower's first heartbeat from node 2.
 #[test]
 fn part_b_clients_are_sent_to_the_leader() {
-    let mut member = member(3);
-    let sent = ask(&mut member, 1, Ask::Open);
+    let mut member = member(Voters(3));
+    let sent = ask(&mut member, Tag(1), Ask::Open);
     expect(
         "a member without a leader replies NotLeader",
-        vec![reply(1, Reply::NotLeader { leader: None })],
+        vec![reply(Tag(1), Reply::NotLeader { leader: None })],
         replies_in(&sent),
     );
-    member.receive(NodeId(2), entries(1, at(0, 0), &[], 0));
-    let sent = ask(&mut member, 2, Ask::Open);
+
+    member.receive(NodeId(2), Append { term: 1, prev: START, entries: &[], commit: 0 }.into());
+    let sent = ask(&mut member, Tag(2), Ask::Open);
     expect(
         "a follower redirects clients to its leader",
-        vec![reply(2, Reply::NotLeader { leader: Some(NodeId(2)) })],
+        vec![reply(Tag(2), Reply::NotLeader { leader: Some(NodeId(2)) })],
         replies_in(&sent),
     );
 }
 
+/// A client's request is uncommitted at the leader of term 1 when an entry from the leader of term 4
+/// replaces it.
 #[test]
 fn part_b_deposed_leader_sends_its_clients_on() {
     let mut leader = leader(raft::Pace::default());
-    ask(&mut leader, 7, Ask::Open);
-    let sent = leader.receive(NodeId(2), entries(4, at(1, 1), &[4], 0));
+    ask(&mut leader, Tag(7), Ask::Open);
+
+    let sent = leader.receive(NodeId(2), Append { term: 4, prev: at(1, 1), entries: &[4], commit: 0 }.into());
     expect(
         "a deposed leader tells its waiting clients to retry, because their entries may still commit",
-        vec![reply(7, Reply::NotLeader { leader: None })],
+        vec![reply(Tag(7), Reply::NotLeader { leader: None })],
         replies_in(&sent),
     );
+
     let sent = leader.receive(NodeId(2), Message::TimeoutNow { term: 3 });
     expect_that("TimeoutNow from an earlier term is ignored", "no messages", sent.is_empty(), &sent);
 }
 
+/// A member has replicated a log that ends at `2.2`, and has timed out since. Three candidates' logs end at
+/// `last`.
 #[test]
 fn part_b_log_that_lacks_entries_gets_no_vote() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(2, at(0, 0), &[1, 2], 0));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(1), Append { term: 2, prev: START, entries: &[1, 2], commit: 0 }.into());
     time_out(&mut member);
+
     for (last, granted) in [(at(1, 7), false), (at(2, 1), false), (at(2, 2), true)] {
+        // Each request has a higher term than the previous one, so only the log decides.
         let term = 10 * last.term + last.index;
-        let sent = member.receive(NodeId(2), request_vote(term, last));
+        let sent = member.receive(NodeId(2), request_vote(Term(term), last));
         expect(
             format!(
                 "election restriction (§5.4.1): the voter's log ends at index 2 in term 2, and the candidate's at index {} in term {}",
@@ -212,11 +245,13 @@ fn part_b_log_that_lacks_entries_gets_no_vote() {
     }
 }
 
+/// A follower has just received an entry from its leader when node 2 asks for its vote with a higher term
+/// and a newer log.
 #[test]
 fn part_b_member_that_hears_the_leader_elects_no_other() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(1, at(0, 0), &[1], 0));
-    let sent = member.receive(NodeId(2), request_vote(9, at(8, 8)));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1], commit: 0 }.into());
+    let sent = member.receive(NodeId(2), request_vote(Term(9), at(8, 8)));
     expect_no_grant("a member with a recent leader grants no vote (thesis §4.2.3)", &sent);
     expect_value(
         "a member with a recent leader does not adopt a candidate's term",
@@ -316,27 +351,38 @@ fn check_discarded_response_is_not_recomputed() {
     expect_that(rule, expected, reply == Some(Reply::Expired), format_args!("another reply"));
 }
 
+/// The leader has committed 3 entries, of which the last is command 1 of session 2. The client then retries
+/// that command. Each request gets the next index, and commits when node 1 acknowledges it.
 #[test]
 fn part_b_command_that_comes_twice_is_carried_out_once() {
     let mut leader = leader_with_a_write(Pace::default());
-    ask(&mut leader, 3, put(2, 1, "color", "red"));
-    let sent = leader.receive(NodeId(1), ack(1, 0, 4));
+
+    ask(&mut leader, Tag(3), put(Serial { session: 2, number: 1 }, "color", "red"));
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 4 }.into());
     expect(
         "a duplicate command gets the stored response, and is not executed again",
-        vec![reply(3, Reply::Done(Response::Written { version: 1, token: 0 }))],
+        vec![reply(Tag(3), Reply::Done(Response::Written { version: 1, token: 0 }))],
         replies_in(&sent),
     );
-    ask(&mut leader, 4, put(2, 5, "color", "blue"));
-    ask(&mut leader, 5, put(2, 1, "color", "red"));
-    let sent = leader.receive(NodeId(1), ack(1, 0, 6));
+
+    // The client skips to command 5, and then a delayed copy of command 1 arrives.
+    ask(&mut leader, Tag(4), put(Serial { session: 2, number: 5 }, "color", "blue"));
+    ask(&mut leader, Tag(5), put(Serial { session: 2, number: 1 }, "color", "red"));
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 6 }.into());
     expect(
         "command 5 is executed, and a later copy of command 1 is ignored without a reply",
-        vec![reply(4, Reply::Done(Response::Written { version: 2, token: 0 }))],
+        vec![reply(Tag(4), Reply::Done(Response::Written { version: 2, token: 0 }))],
         replies_in(&sent),
     );
-    ask(&mut leader, 6, put(99, 1, "color", "green"));
-    let sent = leader.receive(NodeId(1), ack(1, 0, 7));
-    expect("a command for an unknown session is refused", vec![reply(6, Reply::Expired)], replies_in(&sent));
+
+    // No entry has opened session 99.
+    ask(&mut leader, Tag(6), put(Serial { session: 99, number: 1 }, "color", "green"));
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 7 }.into());
+    expect(
+        "a command for an unknown session is refused",
+        vec![reply(Tag(6), Reply::Expired)],
+        replies_in(&sent),
+    );
 
     check_every_command_renews_its_session();
     check_sessions_follow_their_model();

@@ -1,4 +1,8 @@
 //! Part B: log replication and repair.
+//!
+//! The member under test is node 0, and the test plays the other members. `at(2, 3)` is the position in term
+//! 2 at index 3, which the handout writes as `2.3`. As in the handout's figures, a list of entries such as
+//! `[1, 1, 2]` gives the term of each entry.
 
 mod harness;
 
@@ -17,7 +21,7 @@ use simnet::{Campaign, DiskOutcome, Fault, NodeId, Random, RandomSource, random:
 use std::time::Duration;
 
 fn log(terms: &[u64]) -> Log<Store> {
-    let mut log = Log::new(at(0, 0), Config::default());
+    let mut log = Log::new(START, Config::default());
     for term in terms.iter() {
         log.push(Entry { term: *term, payload: Payload::Noop });
     }
@@ -26,7 +30,7 @@ fn log(terms: &[u64]) -> Log<Store> {
 
 /// Returns the position of the entry at `index` in a log whose entries have these `terms`.
 fn position(terms: &[u64], index: u64) -> Position {
-    if index == 0 { at(0, 0) } else { at(terms[index as usize - 1], index) }
+    if index == 0 { START } else { at(terms[index as usize - 1], index) }
 }
 
 /// The model of `last_possible_match`, for a log with these `terms` that is compacted up to the index `base`.
@@ -43,41 +47,49 @@ fn last_possible_match(terms: &[u64], base: u64, other: Position) -> Position {
 #[test]
 fn part_b_log_names_its_last_entry() {
     expect("`last` returns the last entry's term and index", at(3, 4), log(&[1, 1, 2, 3]).last());
-    expect("an empty log ends at index 0 in term 0", at(0, 0), log(&[]).last());
+    expect("an empty log ends at index 0 in term 0", START, log(&[]).last());
 }
 
+/// A member with an empty log wins an election, and sends one entry to nodes 1 and 2.
 #[test]
 fn part_b_new_leader_begins_with_an_entry_of_its_own() {
-    let (_, sent) = elected(3, Pace::default());
-    for member in [1, 2] {
+    let (_, sent) = elected(Voters(3), Pace::default());
+    for follower in [1, 2] {
         expect(
             "a new leader sends its no-op entry to each follower",
-            vec![batch(at(0, 0), 1)],
-            batches_to(&sent, member),
+            vec![Batch { prev: START, entries: 1 }],
+            batches_to(&sent, NodeId(follower)),
         );
     }
 }
 
+/// Node 1, the leader of term 1, sends a follower entries that follow or overlap its log.
 #[test]
 fn part_b_entries_that_follow_the_log_are_taken() {
-    let mut member = member(3);
-    let sent = member.receive(NodeId(1), entries(1, at(0, 0), &[1, 1], 0));
+    let mut member = member(Voters(3));
+    let sent = member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1, 1], commit: 0 }.into());
     expect(
         "a follower acknowledges the index of the message's last entry",
         Some(Appended::Matches(2)),
         appended(&sent),
     );
-    let sent = member.receive(NodeId(1), entries(1, at(1, 2), &[1], 0));
+
+    let sent = member.receive(NodeId(1), Append { term: 1, prev: at(1, 2), entries: &[1], commit: 0 }.into());
     expect(
         "a follower accepts entries that follow its last entry",
         Some(Appended::Matches(3)),
         appended(&sent),
     );
     expect_last("accepted entries are appended to the log", at(1, 3), &member);
-    let sent = member.receive(NodeId(1), entries(1, at(1, 1), &[1, 1, 1], 0));
+
+    // This message has the entries 2 to 4, of which only the last is new.
+    let sent =
+        member.receive(NodeId(1), Append { term: 1, prev: at(1, 1), entries: &[1, 1, 1], commit: 0 }.into());
     let rule = "a follower appends only the entries that it lacks";
     expect(rule, Some(Appended::Matches(4)), appended(&sent));
     expect_last(rule, at(1, 4), &member);
+
+    // The leader of term 2 sends a heartbeat that passes the consistency check, and one that fails it.
     let conflict = Appended::Conflicts { prev: 5, hint: at(1, 4) };
     for (prev, result) in [(at(1, 4), Appended::Matches(4)), (at(1, 5), conflict)] {
         let heartbeat = Message::AppendEntries { term: 2, round: 7, prev, entries: Vec::new(), commit: 0 };
@@ -86,35 +98,42 @@ fn part_b_entries_that_follow_the_log_are_taken() {
             rule,
             &member.receive(NodeId(2), heartbeat),
             &Message::Appended { term: 2, round: 7, result },
-            &[2],
+            To(&[2]),
         );
     }
 
-    let mut member = member_with(3, Pace { keep: 1, ..Pace::default() });
-    member.receive(NodeId(1), entries(1, at(0, 0), &[1, 1, 1, 1], 4));
+    // This follower keeps only one committed entry, and receives messages that begin in its compacted log.
+    let mut member = member_with(Voters(3), Pace { keep: 1, ..Pace::default() });
+    member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1, 1, 1, 1], commit: 4 }.into());
     // Compaction has discarded entries 1 to 3.
     let rule = "compacted entries count as matching";
-    let sent = member.receive(NodeId(1), entries(1, at(1, 1), &[1], 4));
+    let sent = member.receive(NodeId(1), Append { term: 1, prev: at(1, 1), entries: &[1], commit: 4 }.into());
     let holds = matches!(appended(&sent), Some(Appended::Matches(2..=4)));
     expect_that(rule, "Matches(2), for a message that ends at index 2", holds, appended(&sent));
-    let sent = member.receive(NodeId(1), entries(1, at(1, 1), &[1, 1, 1, 1], 4));
+
+    let sent = member
+        .receive(NodeId(1), Append { term: 1, prev: at(1, 1), entries: &[1, 1, 1, 1], commit: 4 }.into());
     expect(rule, Some(Appended::Matches(5)), appended(&sent));
     expect_last(rule, at(1, 5), &member);
 }
 
+/// A follower receives messages that fail the consistency check, first because its log is too short, and then
+/// because its entry at `prev` has another term.
 #[test]
 fn part_b_entries_after_a_gap_are_refused() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(1, at(0, 0), &[1], 0));
-    let sent = member.receive(NodeId(1), entries(1, at(1, 5), &[1], 0));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1], commit: 0 }.into());
+    let sent = member.receive(NodeId(1), Append { term: 1, prev: at(1, 5), entries: &[1], commit: 0 }.into());
     let refusal = Appended::Conflicts { prev: 5, hint: at(1, 1) };
     expect(
         "a follower that lacks `prev` rejects the message, with its last possible match as the hint",
         Some(refusal),
         appended(&sent),
     );
-    member.receive(NodeId(1), entries(2, at(1, 1), &[2, 2], 0));
-    let sent = member.receive(NodeId(2), entries(3, at(1, 3), &[3], 0));
+
+    // The follower's log becomes `[1, 2, 2]`, but the leader of term 3 has an entry of term 1 at index 3.
+    member.receive(NodeId(1), Append { term: 2, prev: at(1, 1), entries: &[2, 2], commit: 0 }.into());
+    let sent = member.receive(NodeId(2), Append { term: 3, prev: at(1, 3), entries: &[3], commit: 0 }.into());
     let refusal = Appended::Conflicts { prev: 3, hint: at(1, 1) };
     expect(
         "a follower whose entry at `prev` has another term rejects the message",
@@ -139,7 +158,7 @@ impl Follower {
             "(here: prev {prev:?}, entries of the terms {new:?} and commit index {commit}, for a log with the terms {:?} and its base at index {})",
             self.terms, before.snapshot
         );
-        let sent = self.member.receive(NodeId(1), entries(term, prev, new, commit));
+        let sent = self.member.receive(NodeId(1), Append { term, prev, entries: new, commit }.into());
 
         let is_consistent =
             prev.index <= self.terms.len() as u64 && position(&self.terms, prev.index) == prev;
@@ -191,7 +210,7 @@ fn check_follower_follows_its_model() {
         let random = &mut Random::new(seed, Purpose::Workload);
         let keep = *random.pick(&[1, Pace::default().keep]);
         let mut follower =
-            Follower { member: member_with(3, Pace { keep, ..Pace::default() }), terms: Vec::new() };
+            Follower { member: member_with(Voters(3), Pace { keep, ..Pace::default() }), terms: Vec::new() };
         let mut terms = Vec::new();
         let mut commit = 0;
 
@@ -223,11 +242,12 @@ fn check_follower_follows_its_model() {
     }
 }
 
+/// A follower has 3 uncommitted entries of term 1. The leader of term 3 has a different entry at index 2.
 #[test]
 fn part_b_entries_of_another_leader_are_replaced() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(1, at(0, 0), &[1, 1, 1], 0));
-    let sent = member.receive(NodeId(2), entries(3, at(1, 1), &[3], 0));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1, 1, 1], commit: 0 }.into());
+    let sent = member.receive(NodeId(2), Append { term: 3, prev: at(1, 1), entries: &[3], commit: 0 }.into());
     expect_durable("entries are written and synced before they are acknowledged", &sent);
     expect(
         "a follower accepts an entry that conflicts with its own at index 2",
@@ -237,21 +257,24 @@ fn part_b_entries_of_another_leader_are_replaced() {
     expect_last("a conflict deletes the entry and all that follow it (§5.3)", at(3, 2), &member);
 
     // As in the paper's Figure 8 (e), the next leader brings back an entry of an earlier term.
-    member.receive(NodeId(1), entries(4, at(1, 1), &[2], 0));
+    member.receive(NodeId(1), Append { term: 4, prev: at(1, 1), entries: &[2], commit: 0 }.into());
     expect_last("an entry also conflicts with one of a lower term", at(2, 2), &member);
 
     check_follower_follows_its_model();
 }
 
+/// A follower has 3 entries when an earlier message with only the first of them arrives.
 #[test]
 fn part_b_late_message_removes_nothing() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(1, at(0, 0), &[1, 1, 1], 0));
-    member.receive(NodeId(1), entries(1, at(0, 0), &[1], 0));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1, 1, 1], commit: 0 }.into());
+
+    member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1], commit: 0 }.into());
     expect_last("a delayed message without a conflicting entry does not truncate the log", at(1, 3), &member);
+
     // Entries 2 and 3 may conflict with the log of the next leader.
-    for (prev, terms) in [(at(0, 0), &[1][..]), (at(1, 1), &[])] {
-        let sent = member.receive(NodeId(2), entries(2, prev, terms, 0));
+    for (prev, terms) in [(START, &[1][..]), (at(1, 1), &[])] {
+        let sent = member.receive(NodeId(2), Append { term: 2, prev, entries: terms, commit: 0 }.into());
         let rule =
             "a follower acknowledges only the entries that the message has verified, not its whole log";
         expect(rule, Some(Appended::Matches(1)), appended(&sent));
@@ -259,11 +282,12 @@ fn part_b_late_message_removes_nothing() {
     }
 }
 
+/// A follower of node 1 in term 5 receives entries from node 2, the deposed leader of term 4.
 #[test]
 fn part_b_leader_of_the_past_is_told_the_term() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(5, at(0, 0), &[5], 0));
-    let sent = member.receive(NodeId(2), entries(4, at(0, 0), &[4, 4], 0));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(1), Append { term: 5, prev: START, entries: &[5], commit: 0 }.into());
+    let sent = member.receive(NodeId(2), Append { term: 4, prev: START, entries: &[4, 4], commit: 0 }.into());
     let is_rejected = sent
         .iter()
         .any(|sent| sent.to == NodeId(2) && matches!(sent.message, Message::Appended { term: 5, .. }));
@@ -326,109 +350,135 @@ fn part_b_logs_that_differ_skip_a_term_at_a_time() {
     check_every_possible_match();
 }
 
-/// Builds a follower's rejection of a message from the leader of term 1.
-fn rejection(prev: u64, hint: Position) -> RaftMessage {
-    Message::Appended { term: 1, round: 0, result: Appended::Conflicts { prev, hint } }
+/// A follower's rejection of the message whose `prev` has the index `prev`.
+struct Rejection {
+    term: u64,
+    prev: u64,
+    hint: Position,
 }
 
+impl From<Rejection> for RaftMessage {
+    fn from(Rejection { term, prev, hint }: Rejection) -> Self {
+        Message::Appended { term, round: 0, result: Appended::Conflicts { prev, hint } }
+    }
+}
+
+/// The leader streams entries 2 to 4 to node 1, which acknowledges index 2 and then rejects two messages.
 fn check_rejections_while_streaming() {
     let mut leader = leader(Pace::default());
     for tag in 1..=3 {
-        let _ = ask(&mut leader, tag, Ask::Open);
+        let _ = ask(&mut leader, Tag(tag), Ask::Open);
     }
-    leader.receive(NodeId(1), ack(1, 0, 2));
-    let sent = leader.receive(NodeId(1), rejection(2, at(0, 0)));
-    expect("a rejection at or below matchIndex is stale", vec![], batches_to(&sent, 1));
-    let sent = leader.receive(NodeId(1), rejection(3, at(0, 0)));
+    leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 2 }.into());
+    let sent = leader.receive(NodeId(1), Rejection { term: 1, prev: 2, hint: START }.into());
+    expect("a rejection at or below matchIndex is stale", vec![], batches_to(&sent, NodeId(1)));
+
+    let sent = leader.receive(NodeId(1), Rejection { term: 1, prev: 3, hint: START }.into());
     let rule = "a rejection above matchIndex starts a probe, which never goes back beyond matchIndex";
-    expect(rule, vec![batch(at(1, 2), 2)], batches_to(&sent, 1));
-    let sent = ask(&mut leader, 4, Ask::Open);
-    expect("no further entries are sent while a probe is unanswered", vec![], batches_to(&sent, 1));
+    expect(rule, vec![Batch { prev: at(1, 2), entries: 2 }], batches_to(&sent, NodeId(1)));
+
+    let sent = ask(&mut leader, Tag(4), Ask::Open);
+    expect("no further entries are sent while a probe is unanswered", vec![], batches_to(&sent, NodeId(1)));
 }
 
 /// Returns a leader with 3 entries that has compacted its log, and is sending node 2 the snapshot that ends at index 2.
 fn leader_with_a_snapshot() -> TestMember {
     let mut leader = leader(Pace { keep: 1, ..Pace::default() });
     for index in [2, 3] {
-        ask(&mut leader, index, Ask::Open);
-        leader.receive(NodeId(1), ack(1, 0, index));
+        ask(&mut leader, Tag(index), Ask::Open);
+        leader.receive(NodeId(1), Ack { term: 1, round: 0, index }.into());
     }
     leader.fire_next_timer();
     leader
 }
 
+/// Node 2 sends stale replies while it is receiving a snapshot, and then acknowledges the snapshot.
 fn check_replies_during_a_snapshot_transfer() {
     let mut leader = leader_with_a_snapshot();
-    for stale in [rejection(0, at(0, 0)), rejection(3, at(1, 2)), ack(1, 0, 1)] {
+    let stale_replies: [RaftMessage; 3] = [
+        Rejection { term: 1, prev: 0, hint: START }.into(),
+        Rejection { term: 1, prev: 3, hint: at(1, 2) }.into(),
+        Ack { term: 1, round: 0, index: 1 }.into(),
+    ];
+    for stale in stale_replies {
         let rule = format!("{stale:?} neither ends nor restarts the transfer of a snapshot up to index 2");
         let sent = leader.receive(NodeId(2), stale);
         expect_that(rule, "no message to node 2", sent.iter().all(|sent| sent.to != NodeId(2)), &sent);
     }
-    let sent = leader.receive(NodeId(2), ack(1, 0, 2));
+    let sent = leader.receive(NodeId(2), Ack { term: 1, round: 0, index: 2 }.into());
     let rule = "the leader continues with entries once the follower has the snapshot";
-    expect(rule, vec![batch(at(1, 2), 1)], batches_to(&sent, 2));
+    expect(rule, vec![Batch { prev: at(1, 2), entries: 1 }], batches_to(&sent, NodeId(2)));
 
     let mut leader = leader_with_a_snapshot();
-    leader.receive(NodeId(2), ack(1, 0, 3));
-    let sent = ask(&mut leader, 4, Ask::Open);
+    leader.receive(NodeId(2), Ack { term: 1, round: 0, index: 3 }.into());
+    let sent = ask(&mut leader, Tag(4), Ask::Open);
     let rule = "an acknowledgment beyond the snapshot also ends its transfer";
-    expect(rule, vec![batch(at(1, 3), 1)], batches_to(&sent, 2));
+    expect(rule, vec![Batch { prev: at(1, 3), entries: 1 }], batches_to(&sent, NodeId(2)));
 }
 
 /// The leader streams entries 2 to 5 to node 1, which has acknowledged index 1.
 fn check_probe_starts_after_the_hint() {
     let mut leader = leader(Pace::default());
     for tag in 2..=5 {
-        ask(&mut leader, tag, Ask::Open);
+        ask(&mut leader, Tag(tag), Ask::Open);
     }
 
-    let sent = leader.receive(NodeId(1), rejection(4, at(1, 3)));
+    let sent = leader.receive(NodeId(1), Rejection { term: 1, prev: 4, hint: at(1, 3) }.into());
     expect(
         "a rejection while streaming starts a probe after the hint",
-        vec![batch(at(1, 3), 2)],
-        batches_to(&sent, 1),
+        vec![Batch { prev: at(1, 3), entries: 2 }],
+        batches_to(&sent, NodeId(1)),
     );
 
-    let sent = leader.receive(NodeId(1), rejection(2, at(1, 1)));
-    expect("while probing, a delayed rejection of a lower index is stale too", vec![], batches_to(&sent, 1));
+    let sent = leader.receive(NodeId(1), Rejection { term: 1, prev: 2, hint: at(1, 1) }.into());
+    expect(
+        "while probing, a delayed rejection of a lower index is stale too",
+        vec![],
+        batches_to(&sent, NodeId(1)),
+    );
 }
 
+/// The new leader of term 3 has the log `[1, 1, 2]` and its no-op entry. Its followers reject its probes, and
+/// it uses their hints to choose the next probe.
 #[test]
 fn part_b_leader_goes_back_to_where_the_logs_fit() {
-    let refusal =
-        |prev, hint| Message::Appended { term: 3, round: 0, result: Appended::Conflicts { prev, hint } };
-    let (mut leader, sent) = successor(3, &[1, 1, 2], 3);
+    let (mut leader, sent) = successor(Voters(3), &[1, 1, 2], Term(3));
     expect(
         "a new leader first probes with its no-op entry, after index 3",
-        vec![batch(at(2, 3), 1)],
-        batches_to(&sent, 1),
+        vec![Batch { prev: at(2, 3), entries: 1 }],
+        batches_to(&sent, NodeId(1)),
     );
-    let sent = leader.receive(NodeId(1), refusal(3, at(1, 2)));
+
+    let sent = leader.receive(NodeId(1), Rejection { term: 3, prev: 3, hint: at(1, 2) }.into());
     expect(
         "after a rejection with a hint at index 2, the leader probes after index 2",
-        vec![batch(at(1, 2), 2)],
-        batches_to(&sent, 1),
+        vec![Batch { prev: at(1, 2), entries: 2 }],
+        batches_to(&sent, NodeId(1)),
     );
-    let again = leader.receive(NodeId(1), refusal(3, at(1, 2)));
-    expect("a duplicate rejection is ignored", vec![], batches_to(&again, 1));
-    let sent = leader.receive(NodeId(1), refusal(2, at(0, 0)));
+
+    let again = leader.receive(NodeId(1), Rejection { term: 3, prev: 3, hint: at(1, 2) }.into());
+    expect("a duplicate rejection is ignored", vec![], batches_to(&again, NodeId(1)));
+
+    let sent = leader.receive(NodeId(1), Rejection { term: 3, prev: 2, hint: START }.into());
     expect(
         "after a rejection with a hint at index 0, the leader sends its whole log",
-        vec![batch(at(0, 0), 4)],
-        batches_to(&sent, 1),
+        vec![Batch { prev: START, entries: 4 }],
+        batches_to(&sent, NodeId(1)),
     );
+
     // Node 2 has not replied yet.
     let (_, beat) = leader.fire_next_timer().expect("a leader has a heartbeat timer");
     expect(
         "an unanswered probe is repeated with the next heartbeat",
-        vec![batch(at(2, 3), 1)],
-        batches_to(&beat, 2),
+        vec![Batch { prev: at(2, 3), entries: 1 }],
+        batches_to(&beat, NodeId(2)),
     );
-    let sent = leader.receive(NodeId(2), refusal(3, at(3, 4)));
+
+    let sent = leader.receive(NodeId(2), Rejection { term: 3, prev: 3, hint: at(3, 4) }.into());
     expect(
         "the next probe starts before the rejected one, whatever the hint",
-        vec![batch(at(1, 2), 2)],
-        batches_to(&sent, 2),
+        vec![Batch { prev: at(1, 2), entries: 2 }],
+        batches_to(&sent, NodeId(2)),
     );
 
     check_rejections_while_streaming();
@@ -440,72 +490,90 @@ fn part_b_leader_goes_back_to_where_the_logs_fit() {
 fn check_acknowledgments_move_the_window() {
     let mut leader = leader(Pace { batch: 1, ..Pace::default() });
     for tag in 2..=12 {
-        ask(&mut leader, tag, Ask::Open);
+        ask(&mut leader, Tag(tag), Ask::Open);
     }
-    let after = |indexes: &[u64]| Vec::from_iter(indexes.iter().map(|index| batch(at(1, *index), 1)));
+    let after = |indexes: &[u64]| {
+        Vec::from_iter(indexes.iter().map(|index| Batch { prev: at(1, *index), entries: 1 }))
+    };
 
-    let sent = leader.receive(NodeId(1), ack(1, 0, 3));
-    expect("an acknowledgment of 2 messages makes room for 2 new ones", after(&[5, 6]), batches_to(&sent, 1));
-    let sent = leader.receive(NodeId(1), ack(1, 0, 2));
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 3 }.into());
+    expect(
+        "an acknowledgment of 2 messages makes room for 2 new ones",
+        after(&[5, 6]),
+        batches_to(&sent, NodeId(1)),
+    );
+
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 2 }.into());
     expect(
         "a delayed acknowledgment neither frees the window nor repeats entries",
         vec![],
-        batches_to(&sent, 1),
+        batches_to(&sent, NodeId(1)),
     );
 
     for index in [3, 2] {
-        leader.receive(NodeId(1), rejection(5, at(1, 3)));
-        let sent = leader.receive(NodeId(1), ack(1, 0, index));
+        leader.receive(NodeId(1), Rejection { term: 1, prev: 5, hint: at(1, 3) }.into());
+        let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index }.into());
         let rule = format!(
             "any acknowledgment turns a probe into an empty stream after matchIndex 3 (here: Matches({index}))"
         );
-        expect(rule, after(&[3, 4, 5, 6]), batches_to(&sent, 1));
+        expect(rule, after(&[3, 4, 5, 6]), batches_to(&sent, NodeId(1)));
     }
 }
 
+/// Node 1 has acknowledged the no-op entry, so the leader pipelines further entries to it, up to the size of
+/// its window.
 #[test]
 fn part_b_entries_follow_each_other_without_waiting() {
     let mut leader = leader(Pace::default());
+
+    // Ten requests arrive. The test counts the AppendEntries that each of them causes.
     let sent: Vec<usize> =
-        (1..=10).map(|tag| batches_to(&ask(&mut leader, tag, Ask::Open), 1).len()).collect();
-    let first = sent.iter().take_while(|messages| **messages == 1).count();
+        (1..=10).map(|tag| batches_to(&ask(&mut leader, Tag(tag), Ask::Open), NodeId(1)).len()).collect();
+    let window = sent.iter().take_while(|messages| **messages == 1).count();
     expect_that(
         "after a successful probe, the leader pipelines a limited number of messages",
         "each of the first 2 to 9 of 10 requests causes one AppendEntries",
-        (2..10).contains(&first),
+        (2..10).contains(&window),
         format_args!("AppendEntries per request: {sent:?}"),
     );
-    let sent = leader.receive(NodeId(1), ack(1, 0, 2));
-    let batches = batches_to(&sent, 1);
+
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 2 }.into());
+    let batches = batches_to(&sent, NodeId(1));
     expect_value(
         "an acknowledgment frees the window, and the waiting entries are sent as one batch",
         "entries per message",
-        vec![10 - first],
+        vec![10 - window],
         batches.iter().map(|batch| batch.entries).collect(),
     );
 
-    let (mut leader, _) = successor(3, &[1, 1, 2], 3);
-    let sent = leader.receive(NodeId(1), ack(3, 0, 2));
+    // This leader's log ends with its no-op entry at index 4, and node 1 acknowledges only index 2.
+    let (mut leader, _) = successor(Voters(3), &[1, 1, 2], Term(3));
+    let sent = leader.receive(NodeId(1), Ack { term: 3, round: 0, index: 2 }.into());
     let rule = "after a probe, the stream continues right after matchIndex";
-    expect(rule, vec![batch(at(1, 2), 2)], batches_to(&sent, 1));
+    expect(rule, vec![Batch { prev: at(1, 2), entries: 2 }], batches_to(&sent, NodeId(1)));
 
     // After the leader has gone back, an acknowledgment arrives for more than it has sent since.
     let mut leader = harness::leader(Pace { batch: 1, ..Pace::default() });
     for tag in 1..=9 {
-        let _ = ask(&mut leader, tag, Ask::Open);
+        let _ = ask(&mut leader, Tag(tag), Ask::Open);
     }
-    leader.receive(NodeId(1), ack(1, 0, 5));
-    leader.receive(NodeId(1), rejection(6, at(1, 5)));
-    leader.receive(NodeId(1), ack(1, 0, 5));
-    ask(&mut leader, 10, Ask::Open);
-    let sent = leader.receive(NodeId(1), ack(1, 0, 10));
-    expect("nextIndex stays above matchIndex", vec![batch(at(1, 10), 1)], batches_to(&sent, 1));
+    leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 5 }.into());
+    leader.receive(NodeId(1), Rejection { term: 1, prev: 6, hint: at(1, 5) }.into());
+    leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 5 }.into());
+    ask(&mut leader, Tag(10), Ask::Open);
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 10 }.into());
+    expect(
+        "nextIndex stays above matchIndex",
+        vec![Batch { prev: at(1, 10), entries: 1 }],
+        batches_to(&sent, NodeId(1)),
+    );
 
     check_acknowledgments_move_the_window();
 }
 
 /// The leader is isolated just as a lagging member returns. That member's clock runs twice as fast, so it
-/// always times out first, but it cannot win.
+/// always times out first, but it cannot win. Each `must_reach` checks invariant 9: a leader is elected
+/// within 10 election timeouts.
 #[test]
 fn part_b_cluster_is_led_again_soon() {
     let campaign = Campaign::new(this_test!()).seeds(100).firing(&["isolate", "clock"]);
@@ -518,9 +586,12 @@ fn part_b_cluster_is_led_again_soon() {
         let Some(first) = setup::leader(&sim) else { return sim };
         let name = |node: NodeId| format!("m{}", node.0 + 1).into();
         let lagging = NodeId((first.0 + 1) % 3);
+
+        // The clock gains a million parts per million, so it runs at twice the normal speed.
         sim.begin(Fault::Clock { node: name(lagging), ahead_us: 0, drift_ppm: 1_000_000 });
         let isolation = sim.begin(Fault::Isolate { node: name(lagging) });
         sim.run_for(2 * timeout);
+
         sim.begin(Fault::Isolate { node: name(first) });
         sim.end(isolation);
         sim.must_reach(LED, 10 * timeout, |sim| setup::leader(sim).is_some_and(|next| next != first));
@@ -528,8 +599,12 @@ fn part_b_cluster_is_led_again_soon() {
     });
 }
 
+/// Runs clusters of 3 or 5 members through storms of network faults. The monitor checks the safety invariants
+/// 1 to 6 in every run, and that every request is answered after the faults (invariant 7). `work` seeds the
+/// clients' commands, and `volatile` disables `save_vote`.
 #[test]
 fn part_b_logs_become_equal_whatever_the_network_does() {
+    // The runs must include rival candidates, overwritten entries, long but outdated logs, and Figure 8.
     let campaign = Campaign::new(this_test!())
         .seeds(500)
         .reaching(&[coverage_goal::RIVALS])
@@ -548,6 +623,8 @@ fn part_b_logs_become_equal_whatever_the_network_does() {
         };
         storm_of(&roles.swarm(), roles, trial)
     });
+
+    // In a silent storm, the logs must converge without another request (invariant 10).
     setup::run(&Campaign::new(this_test!()).seeds(200), &|trial| {
         let roles =
             Roles { clients: 1, work: trial.seed, reading: Reading::Log, volatile: true, ..Roles::default() };

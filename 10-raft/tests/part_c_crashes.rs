@@ -1,4 +1,12 @@
 //! Part C: persistence and snapshots.
+//!
+//! The member under test is node 0, and the test plays the other members. `at(2, 3)` is the position in term
+//! 2 at index 3, which the handout writes as `2.3`. As in the handout's figures, a list of entries such as
+//! `[1, 1, 2]` gives the term of each entry.
+//!
+//! With `keep: 1`, a member compacts all but one of its committed entries. The leader from
+//! `leader_with_a_write` then has a snapshot up to index 2, followed by the committed entry 3. `part` is the
+//! size of a snapshot's chunks, in bytes.
 
 mod harness;
 
@@ -22,13 +30,13 @@ fn check_every_change_survives_a_crash() {
     for (message, is_granted) in [
         (request(at(6, 9), Poll::Real), true),
         (request(at(6, 9), Poll::Transfer), true),
-        (request(at(0, 0), Poll::Real), false),
+        (request(START, Poll::Real), false),
         (Message::Vote { term: 7, poll: Poll::Pre, granted: false }, false),
     ] {
-        let mut follower = member(3);
-        follower.receive(NodeId(2), entries(1, at(0, 0), &[1], 0));
-        let mut candidate = member(3);
-        candidate.receive(NodeId(2), entries(1, at(0, 0), &[1], 0));
+        let mut follower = member(Voters(3));
+        follower.receive(NodeId(2), Append { term: 1, prev: START, entries: &[1], commit: 0 }.into());
+        let mut candidate = member(Voters(3));
+        candidate.receive(NodeId(2), Append { term: 1, prev: START, entries: &[1], commit: 0 }.into());
         candidate.receive(NodeId(2), Message::TimeoutNow { term: 1 });
 
         for mut member in [follower, candidate, leader(Pace::default())] {
@@ -38,77 +46,98 @@ fn check_every_change_survives_a_crash() {
 
             member.crash_and_restart(DiskOutcome::LoseUnsynced);
             expect_value(&rule, "term after a crash:", 7, status(&member).term);
+
             time_out(&mut member);
             let sent = member.receive(NodeId(2), request(at(6, 9), Poll::Real));
-            let expected = if is_granted { refused(7) } else { granted(7) };
+            let expected = if is_granted { refused(Term(7)) } else { granted(Term(7)) };
             expect_value(&rule, "reply to another candidate after a crash:", expected, vote_in(&sent));
         }
     }
 }
 
+/// A member crashes and loses its unsynced writes after each change of its term or its vote. After each
+/// restart its election timer fires, because a member that has just started ignores candidates.
 #[test]
 fn part_c_vote_is_durable_before_it_leaves() {
-    let mut member = pre_candidate(3);
-    let sent = member.receive(NodeId(1), request_vote(4, at(0, 0)));
+    let mut member = pre_candidate(Voters(3));
+    let sent = member.receive(NodeId(1), request_vote(Term(4), START));
     expect_durable("a vote is written and synced before it is sent", &sent);
+
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     time_out(&mut member);
-    let sent = member.receive(NodeId(2), request_vote(4, at(0, 0)));
+    let sent = member.receive(NodeId(2), request_vote(Term(4), START));
     expect(
         "a member remembers its vote after a crash, and refuses another candidate of that term",
-        refused(4),
+        refused(Term(4)),
         vote_in(&sent),
     );
 
-    let sent = member.receive(NodeId(1), entries(5, at(0, 0), &[], 0));
+    // A heartbeat moves the member to term 5, in which it has not voted.
+    let sent = member.receive(NodeId(1), Append { term: 5, prev: START, entries: &[], commit: 0 }.into());
     expect_durable("a higher term is synced before the member replies in it", &sent);
+
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_value("a term that the member has adopted survives a crash", "term", 5, status(&member).term);
+
     time_out(&mut member);
-    let sent = member.receive(NodeId(2), request_vote(5, at(0, 0)));
-    expect("the vote of an earlier term is not stored with the new term", granted(5), vote_in(&sent));
+    let sent = member.receive(NodeId(2), request_vote(Term(5), START));
+    expect("the vote of an earlier term is not stored with the new term", granted(Term(5)), vote_in(&sent));
+
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     time_out(&mut member);
-    let sent = member.receive(NodeId(1), request_vote(5, at(0, 0)));
-    expect("a vote survives a crash even if the member was already in its term", refused(5), vote_in(&sent));
+    let sent = member.receive(NodeId(1), request_vote(Term(5), START));
+    expect(
+        "a vote survives a crash even if the member was already in its term",
+        refused(Term(5)),
+        vote_in(&sent),
+    );
 
-    let mut candidate = pre_candidate(3);
-    let sent = candidate.receive(NodeId(1), vote(1, Poll::Pre));
+    // One pre-vote makes this member a candidate in term 1.
+    let mut candidate = pre_candidate(Voters(3));
+    let sent = candidate.receive(NodeId(1), vote(Term(1), Poll::Pre));
     expect_durable("a candidate syncs its term and its own vote before it sends RequestVote", &sent);
+
     candidate.crash_and_restart(DiskOutcome::LoseUnsynced);
     time_out(&mut candidate);
-    let sent = candidate.receive(NodeId(2), request_vote(1, at(0, 0)));
-    expect("a candidate remembers its vote for itself after a crash", refused(1), vote_in(&sent));
+    let sent = candidate.receive(NodeId(2), request_vote(Term(1), START));
+    expect("a candidate remembers its vote for itself after a crash", refused(Term(1)), vote_in(&sent));
 
+    // TimeoutNow makes it a candidate in term 2.
     let sent = candidate.receive(NodeId(1), Message::TimeoutNow { term: 1 });
     expect_durable("a candidate in a leadership transfer syncs its term and its own vote too", &sent);
+
     candidate.crash_and_restart(DiskOutcome::LoseUnsynced);
     time_out(&mut candidate);
-    let sent = candidate.receive(NodeId(2), request_vote(2, at(0, 0)));
+    let sent = candidate.receive(NodeId(2), request_vote(Term(2), START));
     let rule = "a candidate in a leadership transfer remembers its vote for itself after a crash";
-    expect(rule, refused(2), vote_in(&sent));
+    expect(rule, refused(Term(2)), vote_in(&sent));
 
     check_every_change_survives_a_crash();
 }
 
+/// A follower has the log `[1, 2]`. The leaders of terms 3 and 4 each replace its entries from index 2 on,
+/// and it crashes after each replacement.
 #[test]
 fn part_c_entries_are_durable_before_they_are_acknowledged() {
-    let mut member = member(3);
-    let sent = member.receive(NodeId(1), entries(2, at(0, 0), &[1, 2], 0));
+    let mut member = member(Voters(3));
+    let sent = member.receive(NodeId(1), Append { term: 2, prev: START, entries: &[1, 2], commit: 0 }.into());
     expect_durable("entries are written and synced before they are acknowledged", &sent);
-    member.receive(NodeId(2), entries(3, at(1, 1), &[3, 3], 0));
+
+    member.receive(NodeId(2), Append { term: 3, prev: at(1, 1), entries: &[3, 3], commit: 0 }.into());
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_last("the log survives a crash, including entries that replaced others", at(3, 3), &member);
-    member.receive(NodeId(1), entries(4, at(1, 1), &[4], 0));
+
+    member.receive(NodeId(1), Append { term: 4, prev: at(1, 1), entries: &[4], commit: 0 }.into());
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_last("a new entry survives a crash even if it has made the log shorter", at(4, 2), &member);
 }
 
+/// A member that would grant its vote restarts with all of its data, and is asked for the vote at once.
 #[test]
 fn part_c_restarted_member_keeps_quiet_as_if_it_had_heard_a_leader() {
-    let mut member = pre_candidate(3);
+    let mut member = pre_candidate(Voters(3));
     member.crash_and_restart(DiskOutcome::Keep);
-    let sent = member.receive(NodeId(1), request_vote(4, at(0, 0)));
+    let sent = member.receive(NodeId(1), request_vote(Term(4), START));
     expect_no_grant(
         "a restarted member grants no vote for one election timeout, because a lease may depend on it",
         &sent,
@@ -138,18 +167,23 @@ fn catch_up(leader: &mut TestMember, member: &mut TestMember) -> usize {
     );
 }
 
+/// A commit index.
+struct Commit(u64);
+
 /// Checks the member's commit index and the position of its last log entry.
 #[track_caller]
-fn expect_log(rule: &str, commit: u64, last: Position, member: &TestMember) {
+fn expect_log(rule: &str, Commit(commit): Commit, last: Position, member: &TestMember) {
     expect_commit(rule, commit, member);
     expect_last(rule, last, member);
 }
 
+/// A follower with an empty log needs entries that the leader has compacted, so it receives the snapshot.
 #[test]
 fn part_c_member_that_lags_gets_a_snapshot_in_parts() {
     let mut leader = leader_with_a_write(Pace { keep: 1, part: 10, ..Pace::default() });
     expect_value("compaction keeps one committed entry", "log base at index", 2, status(&leader).snapshot);
-    let mut member = member(3);
+
+    let mut member = member(Voters(3));
     let chunks = catch_up(&mut leader, &mut member);
     expect_that(
         "a snapshot is sent in chunks of 10 bytes",
@@ -162,16 +196,18 @@ fn part_c_member_that_lags_gets_a_snapshot_in_parts() {
         store(&leader),
         store(&member),
     );
+
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     let rule = "the snapshot at index 2 and the entry after it survive a crash";
     expect_commit(rule, 2, &member);
     expect_value(rule, "last index", 3, status(&member).last.index);
 
+    // This follower installs the snapshot and becomes the leader. Node 2 then reports an empty log.
     let mut leader = leader_with_a_write(Pace { keep: 1, ..Pace::default() });
-    let mut member = harness::member(3);
+    let mut member = harness::member(Voters(3));
     catch_up(&mut leader, &mut member);
-    elect(&mut member, 3, 2);
-    let result = Appended::Conflicts { prev: 3, hint: at(0, 0) };
+    elect(&mut member, Voters(3), Term(2));
+    let result = Appended::Conflicts { prev: 3, hint: START };
     let sent = member.receive(NodeId(2), Message::Appended { term: 2, round: 0, result });
     let holds = sent
         .iter()
@@ -180,18 +216,21 @@ fn part_c_member_that_lags_gets_a_snapshot_in_parts() {
     expect_that(rule, "an InstallSnapshot that ends at index 2", holds, &sent);
 }
 
+/// A follower has committed 5 entries when it receives the leader's snapshot up to index 2.
 #[test]
 fn part_c_old_snapshot_changes_nothing() {
     let mut leader = leader_with_a_write(Pace { keep: 1, part: 1_000, ..Pace::default() });
-    let mut member = member(3);
-    member.receive(NodeId(0), entries(1, at(0, 0), &[1, 1, 1, 1, 1], 5));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(0), Append { term: 1, prev: START, entries: &[1, 1, 1, 1, 1], commit: 5 }.into());
+
     catch_up(&mut leader, &mut member);
-    expect_log("a snapshot that ends before the commit index changes nothing", 5, at(1, 5), &member);
+
+    expect_log("a snapshot that ends before the commit index changes nothing", Commit(5), at(1, 5), &member);
 }
 
 /// Builds the AppendEntries of term 3 for a whole log with these `terms`. In term 2, index 2 opens a session, and index 3
 /// writes a key.
-fn log_with_a_write(terms: &[u64], commit: u64) -> RaftMessage {
+fn log_with_a_write(terms: &[u64], Commit(commit): Commit) -> RaftMessage {
     let mut entries = Vec::new();
     for (index, &term) in (1..).zip(terms) {
         let payload = match (term, index) {
@@ -204,14 +243,14 @@ fn log_with_a_write(terms: &[u64], commit: u64) -> RaftMessage {
         };
         entries.push(Entry { term, payload });
     }
-    Message::AppendEntries { term: 3, round: 0, prev: at(0, 0), entries, commit }
+    Message::AppendEntries { term: 3, round: 0, prev: START, entries, commit }
 }
 
 /// Elects `member` in `term`, and returns the snapshot that it sends to a follower with an empty log.
-fn snapshot_of(member: &mut TestMember, term: u64) -> RaftMessage {
+fn snapshot_of(member: &mut TestMember, Term(term): Term) -> RaftMessage {
     let prev = status(member).last.index;
-    elect(member, 3, term);
-    let result = Appended::Conflicts { prev, hint: at(0, 0) };
+    elect(member, Voters(3), Term(term));
+    let result = Appended::Conflicts { prev, hint: START };
     let sent = member.receive(NodeId(2), Message::Appended { term, round: 0, result });
     let snapshot = sent.into_iter().find(|sent| matches!(sent.message, Message::InstallSnapshot { .. }));
     snapshot.expect("a leader sends its snapshot to a follower with an empty log").message
@@ -220,9 +259,9 @@ fn snapshot_of(member: &mut TestMember, term: u64) -> RaftMessage {
 /// Installs a snapshot that ends at index 3 in term 2 at followers whose logs are shorter, matching or conflicting.
 fn check_snapshot_on_every_kind_of_log() {
     let pace = Pace { keep: 1, ..Pace::default() };
-    let mut leader = member_with(3, pace);
-    leader.receive(NodeId(1), log_with_a_write(&[2, 2, 2], 3));
-    let snapshot = snapshot_of(&mut leader, 4);
+    let mut leader = member_with(Voters(3), pace);
+    leader.receive(NodeId(1), log_with_a_write(&[2, 2, 2], Commit(3)));
+    let snapshot = snapshot_of(&mut leader, Term(4));
 
     // A follower that has committed 2 entries has an older snapshot of its own.
     for (terms, commit, last) in [
@@ -235,13 +274,18 @@ fn check_snapshot_on_every_kind_of_log() {
         (&[2, 2, 3, 3], 2, at(2, 3)),
     ] {
         let here = format!("(here: a snapshot up to index 3 in term 2, for a log with the terms {terms:?})");
-        let mut member = member_with(3, pace);
-        member.receive(NodeId(1), log_with_a_write(terms, commit));
+        let mut member = member_with(Voters(3), pace);
+        member.receive(NodeId(1), log_with_a_write(terms, Commit(commit)));
 
         let sent = member.receive(NodeId(0), snapshot.clone());
 
         expect_durable("a snapshot is synced before it is acknowledged", &sent);
-        expect_log(&format!("only the entries after a matching entry are kept {here}"), 3, last, &member);
+        expect_log(
+            &format!("only the entries after a matching entry are kept {here}"),
+            Commit(3),
+            last,
+            &member,
+        );
         expect_value(
             format!("the log starts after the snapshot {here}"),
             "base at index",
@@ -250,7 +294,7 @@ fn check_snapshot_on_every_kind_of_log() {
         );
         expect(format!("the snapshot replaces the state machine {here}"), store(&leader), store(&member));
 
-        let sent_on = snapshot_of(&mut member, 5);
+        let sent_on = snapshot_of(&mut member, Term(5));
         let holds = matches!(sent_on, Message::InstallSnapshot { last, .. } if last == at(2, 3));
         expect_that(
             format!("the snapshot replaces `image` {here}"),
@@ -261,38 +305,43 @@ fn check_snapshot_on_every_kind_of_log() {
 
         member.crash_and_restart(DiskOutcome::LoseUnsynced);
         let rule = format!("the snapshot and the log, with the member's no-op entry, survive a crash {here}");
-        expect_log(&rule, 3, at(5, last.index + 1), &member);
+        expect_log(&rule, Commit(3), at(5, last.index + 1), &member);
         expect(&rule, store(&leader), store(&member));
     }
 }
 
+/// A follower has 5 uncommitted entries when it receives a snapshot up to index 2 that matches them. It then
+/// learns the leader's commit index, 3, which a crash resets to the end of the snapshot.
 #[test]
 fn part_c_snapshot_keeps_the_entries_that_follow_it() {
     let mut leader = leader_with_a_write(Pace { keep: 1, part: 1_000, ..Pace::default() });
-    let mut member = member(3);
-    member.receive(NodeId(0), entries(1, at(0, 0), &[1, 1, 1, 1, 1], 0));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(0), Append { term: 1, prev: START, entries: &[1, 1, 1, 1, 1], commit: 0 }.into());
+
     catch_up(&mut leader, &mut member);
-    expect_log("entries that follow a matching snapshot are kept (§7)", 3, at(1, 5), &member);
+    expect_log("entries that follow a matching snapshot are kept (§7)", Commit(3), at(1, 5), &member);
     expect_value(
         "the entries that a snapshot covers are discarded",
         "log base at index",
         2,
         status(&member).snapshot,
     );
+
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
-    expect_log("the snapshot and the entries that follow it survive a crash", 2, at(1, 5), &member);
+    expect_log("the snapshot and the entries that follow it survive a crash", Commit(2), at(1, 5), &member);
 
     check_snapshot_on_every_kind_of_log();
 }
 
 /// Checks which configuration a follower uses after it has installed a snapshot with a membership change.
 fn check_snapshot_brings_its_configuration() {
-    let committed = config(&[0, 1, 2], &[5]);
-    let other = config(&[0, 1, 2], &[6]);
+    let committed = config(&[0, 1, 2], Learners(&[5]));
+    let other = config(&[0, 1, 2], Learners(&[6]));
     let log = vec![Payload::Noop, Payload::Config(committed.clone()), Payload::Noop];
-    let mut leader = member_with(3, Pace { keep: 1, ..Pace::default() });
-    leader.receive(NodeId(1), entries_with(2, at(0, 0), log.clone(), 3));
-    let snapshot = snapshot_of(&mut leader, 3);
+    let mut leader = member_with(Voters(3), Pace { keep: 1, ..Pace::default() });
+    leader
+        .receive(NodeId(1), AppendPayloads { term: 2, prev: START, payloads: log.clone(), commit: 3 }.into());
+    let snapshot = snapshot_of(&mut leader, Term(3));
 
     let longer = [log, vec![Payload::Config(other.clone())]].concat();
     for (term, log, expected, rule) in [
@@ -300,31 +349,44 @@ fn check_snapshot_brings_its_configuration() {
         (1, longer.clone(), &committed, "a configuration in a conflicting log is replaced by the snapshot's"),
         (2, longer, &other, "a configuration that follows a matching snapshot stays in effect"),
     ] {
-        let mut member = member(3);
-        member.receive(NodeId(1), entries_with(term, at(0, 0), log, 0));
+        let mut member = member(Voters(3));
+        member.receive(NodeId(1), AppendPayloads { term, prev: START, payloads: log, commit: 0 }.into());
         let sent = member.receive(NodeId(0), snapshot.clone());
         expect_durable("a snapshot is synced before it is acknowledged", &sent);
         expect(rule, expected, &status(&member).config);
         expect_commit("installing a snapshot commits the entries that it covers", 3, &member);
+
         member.crash_and_restart(DiskOutcome::LoseUnsynced);
         expect(format!("{rule}, even after a crash"), expected, &status(&member).config);
     }
 }
 
+/// A follower has 5 entries of term 0 when it receives a snapshot whose last entry is `1.2`. It ends up with
+/// only the snapshot and the leader's entry 3.
 #[test]
 fn part_c_snapshot_takes_the_place_of_another_log() {
     let mut leader = leader_with_a_write(Pace { keep: 1, part: 1_000, ..Pace::default() });
-    let mut member = member(3);
+    let mut member = member(Voters(3));
     // These entries come from a partitioned leader, and no other member has them.
-    member.receive(NodeId(1), entries(0, at(0, 0), &[0, 0, 0, 0, 0], 0));
+    member.receive(NodeId(1), Append { term: 0, prev: START, entries: &[0, 0, 0, 0, 0], commit: 0 }.into());
+
     catch_up(&mut leader, &mut member);
-    expect_log("a log that conflicts with the snapshot's last entry is discarded (§7)", 3, at(1, 3), &member);
+    expect_log(
+        "a log that conflicts with the snapshot's last entry is discarded (§7)",
+        Commit(3),
+        at(1, 3),
+        &member,
+    );
 
     check_snapshot_brings_its_configuration();
 }
 
+/// Runs random clusters with a fixed membership through storms in which members also crash, partway through a
+/// handler too, and lose or tear their unsynced writes. The monitor checks the safety invariants 1 to 6,
+/// progress (7) and persistence (11).
 #[test]
 fn part_c_members_crash_in_any_storm() {
+    // The runs must include these faults, and reach these coverage goals of `src/rules.rs`.
     let campaign = Campaign::new(this_test!())
         .seeds(1_000)
         .reaching(&[coverage_goal::INHERITED, coverage_goal::TWICE, coverage_goal::RESTARTED])
@@ -343,6 +405,8 @@ fn part_c_members_crash_in_any_storm() {
         let roles = Roles { changes: 0, spares: 0, reading: Reading::Log, ..Roles::draw(random) };
         storm_of(&roles.swarm(), roles, trial)
     });
+
+    // In a silent storm, the logs must converge without another request (invariant 10).
     setup::run(&Campaign::new(this_test!()).seeds(300), &|trial| {
         let random = &mut Random::new(trial.seed, Purpose::Workload);
         let roles = Roles { changes: 0, spares: 0, reading: Reading::Log, ..Roles::draw(random) };

@@ -79,19 +79,37 @@ pub const CLIENT: NodeId = NodeId(20);
 /// The default minimum election timeout.
 pub const ELECTION: Duration = Duration::from_millis(150);
 
+/// The length of a member's address list: it knows the nodes 0 to 8.
+pub const KNOWN_NODES: u32 = 9;
+
+/// The position before the first entry, at which an empty log ends.
+pub const START: Position = Position { term: 0, index: 0 };
+
+/// The number of voters in a cluster, whose ids start at 0.
+pub struct Voters(pub u32);
+
+/// The ids of a configuration's learners.
+pub struct Learners<'a>(pub &'a [u32]);
+
+/// The term of a message or an election.
+pub struct Term(pub u64);
+
+/// The number by which a client matches a reply to its request.
+pub struct Tag(pub u64);
+
 /// Starts node 0 of a cluster with `voters` voters.
-pub fn member(voters: u32) -> TestMember {
-    member_with(voters, Pace::default())
+pub fn member(Voters(voters): Voters) -> TestMember {
+    member_with(Voters(voters), Pace::default())
 }
 
-pub fn member_with(voters: u32, pace: Pace) -> TestMember {
+pub fn member_with(Voters(voters): Voters, pace: Pace) -> TestMember {
     member_of(Config::of((0..voters).map(NodeId)), pace)
 }
 
 /// Starts node 0 with the initial configuration `config`, which need not include it.
 pub fn member_of(config: Config, pace: Pace) -> TestMember {
     let (member, sent) = Solo::start(ME, move || {
-        let member = Member::new(config.clone(), 9, pace);
+        let member = Member::new(config.clone(), KNOWN_NODES, pace);
         Node::Member(Box::new(if is_compiled_for(&["part_a", "part_b"]) {
             member.volatile()
         } else {
@@ -103,8 +121,8 @@ pub fn member_of(config: Config, pace: Pace) -> TestMember {
 }
 
 /// Starts a member and fires its election timer, so that it is a pre-candidate without a recent leader.
-pub fn pre_candidate(voters: u32) -> TestMember {
-    let mut member = member(voters);
+pub fn pre_candidate(Voters(voters): Voters) -> TestMember {
+    let mut member = member(Voters(voters));
     time_out(&mut member);
     member
 }
@@ -124,19 +142,19 @@ pub fn election_timer(member: &TestMember) -> Option<Duration> {
 
 /// Elects a member in term 1. Returns it, with its no-op entry uncommitted, and the messages that it sent on
 /// becoming leader.
-pub fn elected(voters: u32, pace: Pace) -> (TestMember, Vec<Sent<RaftMessage>>) {
-    let mut member = member_with(voters, pace);
-    let sent = elect(&mut member, voters, 1);
+pub fn elected(Voters(voters): Voters, pace: Pace) -> (TestMember, Vec<Sent<RaftMessage>>) {
+    let mut member = member_with(Voters(voters), pace);
+    let sent = elect(&mut member, Voters(voters), Term(1));
     (member, sent)
 }
 
 /// Makes one of `voters` voters win the election of `term`, which is its next term. Returns the messages that
 /// it sent on becoming leader.
-pub fn elect(member: &mut TestMember, voters: u32, term: u64) -> Vec<Sent<RaftMessage>> {
+pub fn elect(member: &mut TestMember, Voters(voters): Voters, Term(term): Term) -> Vec<Sent<RaftMessage>> {
     let mut sent = time_out(member);
     for poll in [Poll::Pre, Poll::Real] {
         for voter in 1..=voters / 2 {
-            sent = member.receive(NodeId(voter), vote(term, poll));
+            sent = member.receive(NodeId(voter), vote(Term(term), poll));
         }
     }
     let rule = "a candidate with a majority of the votes becomes leader (§5.2)";
@@ -146,17 +164,24 @@ pub fn elect(member: &mut TestMember, voters: u32, term: u64) -> Vec<Sent<RaftMe
 
 /// Elects a member in `term` after it has received entries with these `terms` from the previous leader.
 /// Returns it and the messages that it sent on becoming leader.
-pub fn successor(voters: u32, terms: &[u64], term: u64) -> (TestMember, Vec<Sent<RaftMessage>>) {
-    let mut member = member(voters);
-    member.receive(NodeId(voters - 1), entries(term - 1, at(0, 0), terms, 0));
-    let sent = elect(&mut member, voters, term);
+pub fn successor(
+    Voters(voters): Voters,
+    terms: &[u64],
+    Term(term): Term,
+) -> (TestMember, Vec<Sent<RaftMessage>>) {
+    let mut member = member(Voters(voters));
+    member.receive(
+        NodeId(voters - 1),
+        Append { term: term - 1, prev: START, entries: terms, commit: 0 }.into(),
+    );
+    let sent = elect(&mut member, Voters(voters), Term(term));
     (member, sent)
 }
 
 /// Returns the leader of term 1 in a cluster of three, with its no-op entry committed.
 pub fn leader(pace: Pace) -> TestMember {
-    let (mut leader, _) = elected(3, pace);
-    leader.receive(NodeId(1), ack(1, 0, 1));
+    let (mut leader, _) = elected(Voters(3), pace);
+    leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 1 }.into());
     expect_commit("the no-op entry is committed once a majority has it", 1, &leader);
     leader
 }
@@ -214,11 +239,11 @@ pub fn at(term: u64, index: u64) -> Position {
     Position { term, index }
 }
 
-pub fn vote(term: u64, poll: Poll) -> RaftMessage {
+pub fn vote(Term(term): Term, poll: Poll) -> RaftMessage {
     Message::Vote { term, poll, granted: true }
 }
 
-pub fn request_vote(term: u64, last: Position) -> RaftMessage {
+pub fn request_vote(Term(term): Term, last: Position) -> RaftMessage {
     Message::RequestVote { term, last, poll: Poll::Real }
 }
 
@@ -229,11 +254,11 @@ pub struct VoteReply {
     pub granted: bool,
 }
 
-pub fn granted(term: u64) -> Option<VoteReply> {
+pub fn granted(Term(term): Term) -> Option<VoteReply> {
     Some(VoteReply { term, granted: true })
 }
 
-pub fn refused(term: u64) -> Option<VoteReply> {
+pub fn refused(Term(term): Term) -> Option<VoteReply> {
     Some(VoteReply { term, granted: false })
 }
 
@@ -245,26 +270,48 @@ pub fn vote_in(sent: &[Sent<RaftMessage>]) -> Option<VoteReply> {
     })
 }
 
-/// Builds an AppendEntries from the leader of `term`, with one no-op entry for each of `terms`.
-pub fn entries(term: u64, prev: Position, terms: &[u64], commit: u64) -> RaftMessage {
-    let entries = terms.iter().map(|term| Entry { term: *term, payload: Payload::Noop }).collect();
-    Message::AppendEntries { term, round: 0, prev, entries, commit }
+/// An AppendEntries from the leader of `term`, with no-op entries.
+pub struct Append<'a> {
+    pub term: u64,
+    pub prev: Position,
+    /// The term of each entry.
+    pub entries: &'a [u64],
+    pub commit: u64,
 }
 
-/// Builds an AppendEntries from the leader of `term`, with one entry of that term for each of `payloads`.
-pub fn entries_with(term: u64, prev: Position, payloads: Vec<Payload<Store>>, commit: u64) -> RaftMessage {
-    let entries = payloads.into_iter().map(|payload| Entry { term, payload }).collect();
-    Message::AppendEntries { term, round: 0, prev, entries, commit }
+impl From<Append<'_>> for RaftMessage {
+    fn from(Append { term, prev, entries, commit }: Append<'_>) -> Self {
+        let entries = entries.iter().map(|term| Entry { term: *term, payload: Payload::Noop }).collect();
+        Message::AppendEntries { term, round: 0, prev, entries, commit }
+    }
 }
 
-pub fn config(voters: &[u32], learners: &[u32]) -> Config {
+/// An AppendEntries from the leader of `term`, with one entry of that term for each of `payloads`.
+pub struct AppendPayloads {
+    pub term: u64,
+    pub prev: Position,
+    pub payloads: Vec<Payload<Store>>,
+    pub commit: u64,
+}
+
+impl From<AppendPayloads> for RaftMessage {
+    fn from(AppendPayloads { term, prev, payloads, commit }: AppendPayloads) -> Self {
+        let entries = payloads.into_iter().map(|payload| Entry { term, payload }).collect();
+        Message::AppendEntries { term, round: 0, prev, entries, commit }
+    }
+}
+
+pub fn config(voters: &[u32], Learners(learners): Learners<'_>) -> Config {
     let nodes = |nodes: &[u32]| nodes.iter().copied().map(NodeId).collect();
     Config { voters: nodes(voters), learners: nodes(learners) }
 }
 
+/// The ids of the nodes that must receive a message.
+pub struct To<'a>(pub &'a [u32]);
+
 /// Checks that `sent` has `request` for each of `voters`. Other messages and their order do not matter.
 #[track_caller]
-pub fn expect_requests(rule: &str, sent: &[Sent<RaftMessage>], request: &RaftMessage, voters: &[u32]) {
+pub fn expect_requests(rule: &str, sent: &[Sent<RaftMessage>], request: &RaftMessage, To(voters): To<'_>) {
     let holds = voters.iter().all(|to| sent.iter().any(|sent| sent.to.0 == *to && sent.message == *request));
     expect_that(rule, &format!("{request:?} to each of the nodes {voters:?}"), holds, sent);
 }
@@ -282,9 +329,18 @@ pub fn expect_durable(rule: &str, sent: &[Sent<RaftMessage>]) {
     expect_that(rule, "every message has `durable: true`", sent.iter().all(|sent| sent.durable), sent);
 }
 
-/// Builds a follower's reply that its log matches the leader's up to `index`.
-pub fn ack(term: u64, round: u64, index: u64) -> RaftMessage {
-    Message::Appended { term, round, result: Appended::Matches(index) }
+/// A follower's reply that its log matches the leader's up to `index`.
+pub struct Ack {
+    pub term: u64,
+    /// The heartbeat round that the reply confirms. It matters only in Part D.
+    pub round: u64,
+    pub index: u64,
+}
+
+impl From<Ack> for RaftMessage {
+    fn from(Ack { term, round, index }: Ack) -> Self {
+        Message::Appended { term, round, result: Appended::Matches(index) }
+    }
 }
 
 /// Returns the result of the first `Appended` in `sent`, if there is one.
@@ -302,21 +358,17 @@ pub struct Batch {
     pub entries: usize,
 }
 
-pub fn batch(prev: Position, entries: usize) -> Batch {
-    Batch { prev, entries }
-}
-
 /// Returns the AppendEntries messages in `sent` that are addressed to node `to`.
-pub fn batches_to(sent: &[Sent<RaftMessage>], to: u32) -> Vec<Batch> {
-    let batches = sent.iter().filter(|sent| sent.to == NodeId(to)).filter_map(|sent| match &sent.message {
-        Message::AppendEntries { prev, entries, .. } => Some(batch(*prev, entries.len())),
+pub fn batches_to(sent: &[Sent<RaftMessage>], to: NodeId) -> Vec<Batch> {
+    let batches = sent.iter().filter(|sent| sent.to == to).filter_map(|sent| match &sent.message {
+        Message::AppendEntries { prev, entries, .. } => Some(Batch { prev: *prev, entries: entries.len() }),
         _ => None,
     });
     batches.collect()
 }
 
 /// Delivers a client's request to the member.
-pub fn ask(member: &mut TestMember, tag: u64, ask: Ask<Store>) -> Vec<Sent<RaftMessage>> {
+pub fn ask(member: &mut TestMember, Tag(tag): Tag, ask: Ask<Store>) -> Vec<Sent<RaftMessage>> {
     member.receive(CLIENT, Message::Request { tag, ask })
 }
 
@@ -327,7 +379,7 @@ pub struct ClientReply {
     pub reply: Reply<Store>,
 }
 
-pub fn reply(tag: u64, reply: Reply<Store>) -> ClientReply {
+pub fn reply(Tag(tag): Tag, reply: Reply<Store>) -> ClientReply {
     ClientReply { tag, reply }
 }
 
@@ -340,9 +392,9 @@ pub fn replies_in(sent: &[Sent<RaftMessage>]) -> Vec<ClientReply> {
     replies.collect()
 }
 
-pub fn put(session: u64, number: u64, key: &str, value: &str) -> Ask<Store> {
+pub fn put(serial: Serial, key: &str, value: &str) -> Ask<Store> {
     let op = Op::Put { key: key.to_string(), value: value.to_string(), lease: None };
-    Ask::Do { serial: Serial { session, number }, command: Command::new(op) }
+    Ask::Do { serial, command: Command::new(op) }
 }
 
 pub fn get(key: &str) -> Ask<Store> {
@@ -354,11 +406,15 @@ pub fn get(key: &str) -> Ask<Store> {
 /// session's first write.
 pub fn leader_with_a_write(pace: Pace) -> TestMember {
     let mut leader = leader(pace);
-    ask(&mut leader, 1, Ask::Open);
-    leader.receive(NodeId(1), ack(1, 0, 2));
-    ask(&mut leader, 2, put(2, 1, "color", "red"));
-    let sent = leader.receive(NodeId(1), ack(1, 0, 3));
+    ask(&mut leader, Tag(1), Ask::Open);
+    leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 2 }.into());
+    ask(&mut leader, Tag(2), put(Serial { session: 2, number: 1 }, "color", "red"));
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 3 }.into());
     let written = Reply::Done(Response::Written { version: 1, token: 0 });
-    expect("a write is executed once a majority has its entry", vec![reply(2, written)], replies_in(&sent));
+    expect(
+        "a write is executed once a majority has its entry",
+        vec![reply(Tag(2), written)],
+        replies_in(&sent),
+    );
     leader
 }

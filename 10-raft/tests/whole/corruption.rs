@@ -15,10 +15,10 @@ fn runs_for_election(member: &mut TestMember) -> bool {
 
 #[test]
 fn member_with_a_corrupted_entry_restricts_its_votes_until_repaired() {
-    let mut member = member(3);
-    member.receive(NodeId(1), entries(2, at(0, 0), &[1, 1, 2, 2, 2], 0));
+    let mut member = member(Voters(3));
+    member.receive(NodeId(1), Append { term: 2, prev: START, entries: &[1, 1, 2, 2, 2], commit: 0 }.into());
     member.crash_and_restart(DiskOutcome::FlipBit);
-    expect_last("a member with a corrupted entry discards the log after its snapshot", at(0, 0), &member);
+    expect_last("a member with a corrupted entry discards the log after its snapshot", START, &member);
     expect_value(
         "a member that has lost entries does not run for election",
         "sends PreVote:",
@@ -33,18 +33,19 @@ fn member_with_a_corrupted_entry_restricts_its_votes_until_repaired() {
         false,
         runs_for_election(&mut member),
     );
-    let sent = member.receive(NodeId(2), request_vote(4, at(2, 4)));
+    let sent = member.receive(NodeId(2), request_vote(Term(4), at(2, 4)));
     expect(
         "a log that ends before the lost one gets no vote, because it may lack acknowledged entries",
         None,
         vote_in(&sent),
     );
-    let sent = member.receive(NodeId(2), request_vote(4, at(2, 5)));
-    expect("a log that is as up-to-date as the lost one gets the vote", granted(4), vote_in(&sent));
+    let sent = member.receive(NodeId(2), request_vote(Term(4), at(2, 5)));
+    expect("a log that is as up-to-date as the lost one gets the vote", granted(Term(4)), vote_in(&sent));
 
-    let sent = member.receive(NodeId(2), entries(4, at(2, 5), &[4], 0));
+    let sent = member.receive(NodeId(2), Append { term: 4, prev: at(2, 5), entries: &[4], commit: 0 }.into());
     expect("the member reports the loss to the leader", Some(Appended::Lost(0)), appended(&sent));
-    let sent = member.receive(NodeId(2), entries(4, at(0, 0), &[1, 1, 2, 2, 2, 4], 0));
+    let sent = member
+        .receive(NodeId(2), Append { term: 4, prev: START, entries: &[1, 1, 2, 2, 2, 4], commit: 0 }.into());
     expect("the member accepts the resent entries", Some(Appended::Matches(6)), appended(&sent));
     expect_value(
         "a repaired member runs for election again",
@@ -61,7 +62,7 @@ fn leader_sends_lost_entries_again() {
     let sent = leader.receive(NodeId(1), lost);
     expect(
         "the leader resends its log from the reported index",
-        vec![batch(at(0, 0), 3)],
-        batches_to(&sent, 1),
+        vec![Batch { prev: START, entries: 3 }],
+        batches_to(&sent, NodeId(1)),
     );
 }

@@ -23,13 +23,16 @@ use std::rc::Rc;
 /// Returns a leader with session 2 open, a batch limit of 1,000 bytes, and up-to-date followers.
 fn leader_with_small_batches() -> TestMember {
     let mut leader = leader_with_a_write(Pace { bytes: 1_000, command: 5_000, ..Pace::default() });
-    leader.receive(NodeId(2), ack(1, 0, 3));
+    leader.receive(NodeId(2), Ack { term: 1, round: 0, index: 3 }.into());
     leader
 }
 
 /// Writes a value of `bytes` bytes, and returns the resulting AppendEntries to node 2.
 fn write(leader: &mut TestMember, number: u64, bytes: usize) -> Vec<Batch> {
-    batches_to(&ask(leader, number, put(2, number, "k", &"v".repeat(bytes))), 2)
+    batches_to(
+        &ask(leader, Tag(number), put(Serial { session: 2, number }, "k", &"v".repeat(bytes))),
+        NodeId(2),
+    )
 }
 
 #[test]
@@ -37,24 +40,28 @@ fn batches_are_limited_in_bytes() {
     let mut leader = leader_with_small_batches();
     let sent: Vec<usize> = (2..40).map(|number| write(&mut leader, number, 300).len()).collect();
     expect_value("the window limits the messages in flight", "messages:", 4, sent.iter().sum());
-    let sent = leader.receive(NodeId(2), ack(1, 0, 4));
+    let sent = leader.receive(NodeId(2), Ack { term: 1, round: 0, index: 4 }.into());
     expect(
         "three entries of 300 bytes fit into a batch of 1,000 bytes",
-        vec![batch(at(1, 7), 3)],
-        batches_to(&sent, 2),
+        vec![Batch { prev: at(1, 7), entries: 3 }],
+        batches_to(&sent, NodeId(2)),
     );
 }
 
 #[test]
 fn oversized_entry_is_sent_alone() {
     let mut leader = leader_with_small_batches();
-    expect("an oversized entry is sent immediately", vec![batch(at(1, 3), 1)], write(&mut leader, 2, 4_500));
+    expect(
+        "an oversized entry is sent immediately",
+        vec![Batch { prev: at(1, 3), entries: 1 }],
+        write(&mut leader, 2, 4_500),
+    );
     expect("an oversized entry fills the window", Vec::new(), write(&mut leader, 3, 10));
-    let sent = leader.receive(NodeId(2), ack(1, 0, 4));
+    let sent = leader.receive(NodeId(2), Ack { term: 1, round: 0, index: 4 }.into());
     expect(
         "the next entry is sent once the oversized one is acknowledged",
-        vec![batch(at(1, 4), 1)],
-        batches_to(&sent, 2),
+        vec![Batch { prev: at(1, 4), entries: 1 }],
+        batches_to(&sent, NodeId(2)),
     );
 }
 
@@ -66,23 +73,28 @@ fn leader_does_not_resend_an_oversized_entry_with_each_heartbeat() {
     let lost = RaftMessage::Appended { term: 1, round: 0, result: Appended::Lost(3) };
     expect(
         "the first probe contains the oversized entry",
-        vec![batch(at(1, 3), 1)],
-        batches_to(&leader.receive(NodeId(2), lost), 2),
+        vec![Batch { prev: at(1, 3), entries: 1 }],
+        batches_to(&leader.receive(NodeId(2), lost), NodeId(2)),
     );
     let (_, beat) = leader.fire_next_timer().expect("a leader has a heartbeat timer");
-    expect("the heartbeat omits the oversized entry", vec![batch(at(1, 3), 0)], batches_to(&beat, 2));
-    let sent = leader.receive(NodeId(2), ack(1, 1, 3));
+    expect(
+        "the heartbeat omits the oversized entry",
+        vec![Batch { prev: at(1, 3), entries: 0 }],
+        batches_to(&beat, NodeId(2)),
+    );
+    let sent = leader.receive(NodeId(2), Ack { term: 1, round: 1, index: 3 }.into());
     expect(
         "the entry is resent once a reply shows that it was lost",
-        vec![batch(at(1, 3), 1)],
-        batches_to(&sent, 2),
+        vec![Batch { prev: at(1, 3), entries: 1 }],
+        batches_to(&sent, NodeId(2)),
     );
 }
 
 #[test]
 fn oversized_command_is_refused_with_the_limit() {
     let mut leader = leader_with_small_batches();
-    let sent = replies_in(&ask(&mut leader, 9, put(2, 2, "k", &"v".repeat(5_000))));
+    let sent =
+        replies_in(&ask(&mut leader, Tag(9), put(Serial { session: 2, number: 2 }, "k", &"v".repeat(5_000))));
     let states_limit =
         matches!(sent[..], [ClientReply { tag: 9, reply: Reply::TooLong { bytes: 5_001.., most: 5_000 } }]);
     expect_that("an oversized command is refused", "TooLong with a limit of 5000", states_limit, &sent);
@@ -94,9 +106,9 @@ fn lease(leader: &mut TestMember, number: u64, holder: &str) -> Response {
     let lease = Some(Lease { holder: holder.to_string(), lasts_ms: 2_000 });
     let op = Op::Put { key: "lock".to_string(), value: holder.to_string(), lease };
     let serial = Serial { session: 2, number };
-    ask(leader, number, Ask::Do { serial, command: Command::new(op) });
+    ask(leader, Tag(number), Ask::Do { serial, command: Command::new(op) });
     let last = status(leader).last.index;
-    match &replies_in(&leader.receive(NodeId(1), ack(1, 0, last)))[..] {
+    match &replies_in(&leader.receive(NodeId(1), Ack { term: 1, round: 0, index: last }.into()))[..] {
         [ClientReply { reply: Reply::Done(response), .. }] => response.clone(),
         other => panic!("expected one response, got {other:?}"),
     }
@@ -107,7 +119,7 @@ fn advance(leader: &mut TestMember, beats: u32) {
     for _ in 0..beats {
         leader.fire_next_timer();
         let last = status(leader).last.index;
-        leader.receive(NodeId(1), ack(1, 0, last));
+        leader.receive(NodeId(1), Ack { term: 1, round: 0, index: last }.into());
     }
 }
 
@@ -160,7 +172,7 @@ fn change_with_one_follower(
     request: Ask<Store>,
     alive: u32,
 ) -> Option<Reply<Store>> {
-    let mut sent = ask(leader, 9, request);
+    let mut sent = ask(leader, Tag(9), request);
     let mut all_replies = Vec::new();
     for _ in 0..8 {
         let rounds = sent.iter().filter_map(|sent| match sent.message {
@@ -170,7 +182,8 @@ fn change_with_one_follower(
         let round = rounds.max().unwrap_or_default();
         all_replies.extend(replies_in(&sent));
         let last = status(leader).last.index;
-        all_replies.extend(replies_in(&leader.receive(NodeId(alive), ack(1, round, last))));
+        all_replies
+            .extend(replies_in(&leader.receive(NodeId(alive), Ack { term: 1, round, index: last }.into())));
         sent = leader.fire_next_timer().map(|(_, sent)| sent).unwrap_or_default();
     }
     all_replies.pop().map(|last| last.reply)
@@ -203,7 +216,7 @@ fn unreachable_learner_is_promoted_only_by_force() {
         Some(Reply::Changed),
         change_with_one_follower(&mut leader, learn, 1),
     );
-    leader.receive(NodeId(5), ack(1, 0, 2));
+    leader.receive(NodeId(5), Ack { term: 1, round: 0, index: 2 }.into());
     let promote = Change::Promote(NodeId(5));
     let silent = Reply::Refused(Refusal::Silent([NodeId(2), NodeId(5)].into()));
     expect(
@@ -211,7 +224,7 @@ fn unreachable_learner_is_promoted_only_by_force() {
         Some(silent),
         change_with_one_follower(&mut leader, Ask::Change(promote), 1),
     );
-    ask(&mut leader, 3, Ask::ForceChange(promote));
+    ask(&mut leader, Tag(3), Ask::ForceChange(promote));
     expect_value(
         "a forced promotion skips the check",
         "node 5 is a voter:",
@@ -248,15 +261,15 @@ fn new_cluster_starts_when_no_member_has_data() {
     expect(
         "a member does not vote while an initial member has not replied",
         None,
-        vote_in(&member.receive(NodeId(1), request_vote(1, at(0, 0)))),
+        vote_in(&member.receive(NodeId(1), request_vote(Term(1), START))),
     );
     reply_to_inquiry(&mut member, 2, tag(&sent), false);
     while member.timers().any(|(timer, _)| *timer == Timer::Heartbeat) {
         member.fire_next_timer();
     }
     member.fire_next_timer();
-    let vote = member.receive(NodeId(1), request_vote(1, at(0, 0)));
-    expect("a member votes once all have reported empty disks", granted(1), vote_in(&vote));
+    let vote = member.receive(NodeId(1), request_vote(Term(1), START));
+    expect("a member votes once all have reported empty disks", granted(Term(1)), vote_in(&vote));
     let sent = member.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_value("a member of a new cluster sends no inquiry after a restart", "messages:", 0, sent.len());
 }
@@ -291,9 +304,9 @@ fn rejoining_member_starts_no_new_cluster_after_a_crash() {
     for _ in 0..200 {
         member.fire_next_timer();
     }
-    let sent = member.receive(NodeId(1), request_vote(1, at(0, 0)));
+    let sent = member.receive(NodeId(1), request_vote(Term(1), START));
     expect("a rejoining member does not vote, however long it waits", None, vote_in(&sent));
-    let sent = member.receive(NodeId(1), entries(3, at(0, 0), &[1], 0));
+    let sent = member.receive(NodeId(1), Append { term: 3, prev: START, entries: &[1], commit: 0 }.into());
     let renews = sent.iter().any(|sent| matches!(sent.message, RaftMessage::Renew { .. }));
     expect_value("a rejoining member asks the leader to readmit it", "sends Renew:", true, renews);
 }
@@ -302,11 +315,11 @@ fn rejoining_member_starts_no_new_cluster_after_a_crash() {
 fn readmitted_member_votes_only_for_logs_with_the_readmission_entry() {
     let (mut member, sent) = joining_member();
     reply_to_inquiry(&mut member, 1, tag(&sent), true);
-    for last in [at(0, 0), at(9, 99)] {
-        let sent = member.receive(NodeId(1), request_vote(9, last));
+    for last in [START, at(9, 99)] {
+        let sent = member.receive(NodeId(1), request_vote(Term(9), last));
         expect("a member that has lost its disk does not vote before it is readmitted", None, vote_in(&sent));
     }
-    let sent = member.receive(NodeId(2), entries(3, at(0, 0), &[1], 0));
+    let sent = member.receive(NodeId(2), Append { term: 3, prev: START, entries: &[1], commit: 0 }.into());
     expect("a member acknowledges no entries before it is readmitted", None, appended(&sent));
     let renew = sent.iter().find_map(|sent| match sent.message {
         RaftMessage::Renew { tag } => Some(tag),
@@ -314,16 +327,17 @@ fn readmitted_member_votes_only_for_logs_with_the_readmission_entry() {
     });
     let renew = renew.expect("the member asks the leader to readmit it");
     member.receive(NodeId(2), RaftMessage::Renewed { tag: renew + 1, at: at(3, 1) });
-    let sent = member.receive(NodeId(2), entries(3, at(0, 0), &[1], 0));
+    let sent = member.receive(NodeId(2), Append { term: 3, prev: START, entries: &[1], commit: 0 }.into());
     expect("a readmission for another incarnation is ignored", None, appended(&sent));
     member.receive(NodeId(2), RaftMessage::Renewed { tag: renew, at: at(3, 7) });
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
     member.fire_next_timer();
-    let sent = member.receive(NodeId(1), request_vote(5, at(3, 6)));
+    let sent = member.receive(NodeId(1), request_vote(Term(5), at(3, 6)));
     expect("a log without the readmission entry gets no vote, even after a crash", None, vote_in(&sent));
-    let sent = member.receive(NodeId(1), request_vote(5, at(3, 7)));
-    expect("a log with the readmission entry gets the vote", granted(5), vote_in(&sent));
-    let sent = member.receive(NodeId(1), entries(5, at(0, 0), &[1, 1, 3], 0));
+    let sent = member.receive(NodeId(1), request_vote(Term(5), at(3, 7)));
+    expect("a log with the readmission entry gets the vote", granted(Term(5)), vote_in(&sent));
+    let sent =
+        member.receive(NodeId(1), Append { term: 5, prev: START, entries: &[1, 1, 3], commit: 0 }.into());
     expect("a readmitted member accepts entries", Some(Appended::Matches(3)), appended(&sent));
 }
 
@@ -331,10 +345,14 @@ fn readmitted_member_votes_only_for_logs_with_the_readmission_entry() {
 fn leader_readmits_a_member_after_committing_a_new_entry() {
     let mut leader = leader(Pace::default());
     let sent = leader.receive(NodeId(2), RaftMessage::Renew { tag: 5 });
-    expect("the leader first replicates a new entry", vec![batch(at(1, 1), 1)], batches_to(&sent, 1));
+    expect(
+        "the leader first replicates a new entry",
+        vec![Batch { prev: at(1, 1), entries: 1 }],
+        batches_to(&sent, NodeId(1)),
+    );
     let again = leader.receive(NodeId(2), RaftMessage::Renew { tag: 5 });
-    expect("a duplicate request appends no second entry", vec![], batches_to(&again, 1));
-    let sent = leader.receive(NodeId(1), ack(1, 0, 2));
+    expect("a duplicate request appends no second entry", vec![], batches_to(&again, NodeId(1)));
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 2 }.into());
     let renewed = sent.iter().any(|sent| sent.message == RaftMessage::Renewed { tag: 5, at: at(1, 2) });
     expect_value("the member is readmitted once the entry is committed", "sends Renewed:", true, renewed);
 }
@@ -383,7 +401,7 @@ fn voters(member: &Solo<Node<Store>>) -> usize {
 fn rejoin(member: &mut Solo<Node<Store>>, tag: u64) {
     reply_to_inquiry(member, 1, tag, true);
     member.receive(NodeId(2), RaftMessage::Renewed { tag, at: at(3, 1) });
-    let sent = member.receive(NodeId(2), entries(3, at(0, 0), &[3], 1));
+    let sent = member.receive(NodeId(2), Append { term: 3, prev: START, entries: &[3], commit: 1 }.into());
     expect("a readmitted member accepts entries", Some(Appended::Matches(1)), appended(&sent));
 }
 

@@ -1,4 +1,8 @@
 //! Part A: agreement without faults. Messages are delayed and reordered, but never lost or duplicated.
+//!
+//! `run` checks the specification's invariants 1 to 9 in every run. `must_answer_all(n)` waits until each
+//! client has `n` more responses (invariant 10), and `must_converge` until every running server has applied
+//! what any of them has (invariant 11). `Roles::from_seed` chooses 3 to 5 servers and 1 to 3 clients.
 
 use multipaxos::design::Node;
 use multipaxos::harness::{DEADLINE, leader, run, run_with, statuses};
@@ -21,17 +25,25 @@ fn part_a_store_executes_commands() {
     expect(rule, appended, store.execute(&Command::Get { key: key() }));
 }
 
+/// A single client submits one `Get`, and must get its response.
 #[test]
 fn part_a_one_command_is_answered() {
-    let roles = Roles::new(3, 1).workload(Workload::OneReader).requests(1);
+    let servers = 3;
+    let clients = 1;
+    let roles = Roles::new(servers, clients).workload(Workload::OneReader).requests(1);
+
     Campaign::new(this_test!())
         .seeds(10)
         .run(|trial| run::<Node>(trial, roles, |cluster| cluster.must_answer_all(1)));
 }
 
+/// Each client submits 20 commands. Every server's store must then equal one that has executed all of them.
 #[test]
 fn part_a_every_server_applies_every_command() {
-    let roles = Roles::new(3, 3).requests(20);
+    let servers = 3;
+    let clients = 3;
+    let roles = Roles::new(servers, clients).requests(20);
+
     // The clients use different keys, so the order of their commands does not affect the final store.
     let mut expected = Store::default();
     for client in 1..=roles.clients {
@@ -39,6 +51,7 @@ fn part_a_every_server_applies_every_command() {
             expected.execute(&workload::command(&roles, client, number));
         }
     }
+
     Campaign::new(this_test!()).seeds(20).run(|trial| {
         run::<Node>(trial, roles, |cluster| {
             cluster.must_answer_all(roles.requests);
@@ -48,6 +61,9 @@ fn part_a_every_server_applies_every_command() {
                 .must_reach(rule, DEADLINE, |sim| statuses(sim).all(|(_, status)| *status.store == expected));
         })
     });
+
+    // The responses are delayed until the clients retry. A client must not take the response to a retry for
+    // that of its next command (invariants 7 and 8).
     Campaign::new(this_test!()).seeds(10).firing(&["slow"]).run(|trial| {
         run::<Node>(trial, Roles::from_seed(trial.seed), |cluster| {
             cluster.must_answer_all(1);
@@ -57,27 +73,34 @@ fn part_a_every_server_applies_every_command() {
     });
 }
 
+/// Clusters of every size answer 10 commands of each client, and all of their servers apply them.
 #[test]
 fn part_a_works_with_1_to_7_servers() {
     Campaign::new(this_test!()).seeds(21).run(|trial| {
-        run::<Node>(trial, Roles::new(1 + (trial.seed % 7) as u32, 2), |cluster| {
+        let servers = 1 + (trial.seed % 7) as u32;
+        let clients = 2;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| {
             cluster.must_answer_all(10);
             cluster.must_converge();
         })
     });
 }
 
+/// Every message takes exactly 5 ms, so the network never breaks a tie between two candidates.
 #[test]
 fn part_a_elects_a_leader_when_all_delays_are_equal() {
     let network = NetworkConditions { delay: Delay::Fixed { us: 5_000 }, ..NetworkConditions::default() };
+    let sync_time = Delay::NONE;
+
     Campaign::new(this_test!()).seeds(10).run(|trial| {
-        run_with::<Node>(trial, Roles::from_seed(trial.seed), network, Delay::NONE, |cluster| {
+        run_with::<Node>(trial, Roles::from_seed(trial.seed), network, sync_time, |cluster| {
             cluster.must_have_leader();
             cluster.must_answer_all(5);
         })
     });
 }
 
+/// The server that leads 1 second after the first responses must still lead the same epoch 5 seconds later.
 #[test]
 fn part_a_leader_is_stable() {
     Campaign::new(this_test!()).seeds(10).run(|trial| {
@@ -86,7 +109,9 @@ fn part_a_leader_is_stable() {
             cluster.sim.run_for(Duration::from_secs(1));
             cluster.must_have_leader();
             let first = leader(cluster.sim);
+
             cluster.sim.run_until(Duration::from_secs(5), |sim| leader(sim) != first);
+
             let describe = |leader| match leader {
                 Some((node, epoch)) => format!("{} leads epoch {epoch}", cluster.name(node)),
                 None => "no leader".to_string(),
@@ -99,11 +124,15 @@ fn part_a_leader_is_stable() {
     });
 }
 
+/// Runs the same cluster twice with one seed, and compares the hashes of the two traces.
 #[test]
 fn part_a_same_seed_gives_the_same_run() {
     Campaign::new(this_test!()).seeds(5).run(|trial| {
-        let roles = Roles::new(5, 3);
+        let servers = 5;
+        let clients = 3;
+        let roles = Roles::new(servers, clients);
         let first = run::<Node>(trial, roles, |cluster| cluster.must_answer_all(10)).hash();
+
         run::<Node>(trial, roles, |cluster| {
             cluster.must_answer_all(10);
             let rule = "a design is deterministic";

@@ -1,4 +1,9 @@
 //! Part C: crashes and durability. A server restarts with only what it has synced.
+//!
+//! `run` checks the specification's invariants 1 to 9 in every run. `must_answer_all(n)` waits until each
+//! client has `n` more responses (invariant 10), and `must_converge` until every running server has applied
+//! what any of them has (invariant 11). `Roles::from_seed` chooses 3 to 5 servers and 1 to 3 clients.
+//! `reaching` and `firing` name the coverage goals and faults that some run must include.
 
 use multipaxos::design::Node;
 use multipaxos::harness::{run, run_with};
@@ -11,14 +16,18 @@ use simnet::{Campaign, Delay, NetworkConditions, this_test};
 /// Syncs that take about as long as messages, so that a crash often interrupts one.
 const SLOW_SYNC: Delay = Delay::Uniform { min_us: 1_000, max_us: 15_000 };
 
+/// Each server in turn is down for 3 commands of every client, and must catch up after its restart.
 #[test]
 fn part_c_servers_restart_one_at_a_time() {
     Campaign::new(this_test!()).seeds(15).reaching(&[LOG_RECOVERED]).run(|trial| {
         run::<Node>(trial, Roles::from_seed(trial.seed), |cluster| {
             cluster.must_answer_all(3);
+
             for server in cluster.servers.clone() {
                 let crash = cluster.crash(server);
                 cluster.must_answer_all(3);
+
+                // Ending a crash restarts the server.
                 cluster.sim.end(crash);
                 cluster.must_converge();
             }
@@ -26,6 +35,8 @@ fn part_c_servers_restart_one_at_a_time() {
     });
 }
 
+/// All servers crash at once right after a response, 3 times in a row. A majority must still hold every
+/// decided value (invariant 5), and later reads must return the answered writes (invariant 7).
 #[test]
 fn part_c_answered_write_survives_a_power_failure() {
     Campaign::new(this_test!()).seeds(30).reaching(&[LOG_RECOVERED]).run(|trial| {
@@ -40,6 +51,7 @@ fn part_c_answered_write_survives_a_power_failure() {
                     cluster.must_answer_all(commands);
                     cluster.crash_and_restart(&cluster.servers.clone());
                 }
+
                 cluster.must_answer_all(6);
                 cluster.must_converge();
             },
@@ -47,6 +59,8 @@ fn part_c_answered_write_survives_a_power_failure() {
     });
 }
 
+/// Servers restart after they have joined an epoch. If they forget it, the epoch loses its majority
+/// (invariant 2), or gets a second leader (invariant 1).
 #[test]
 fn part_c_election_survives_a_crash_of_the_voters() {
     Campaign::new(this_test!()).seeds(30).run(|trial| {
@@ -58,24 +72,35 @@ fn part_c_election_survives_a_crash_of_the_voters() {
                 let voters = cluster.others(leader);
                 cluster.crash_and_restart(&voters);
                 cluster.must_answer_all(1);
+
                 cluster.sim.end(partition);
                 cluster.crash_and_restart(&cluster.servers.clone());
             }
+
             cluster.must_answer_all(2);
         })
     });
+
+    // The first candidate's requests arrive only after a rival has won and all other servers have restarted.
     Campaign::new(this_test!()).seeds(50).firing(&["crash", "late"]).run(|trial| {
         run::<Node>(trial, Roles::from_seed(trial.seed), |cluster| {
             nemesis::delay_candidate(cluster);
             cluster.must_answer_all(1);
         })
     });
+
+    // A server joins an epoch only by accepting a value, restarts, and then gets the previous leader's
+    // proposals.
     Campaign::new(this_test!()).seeds(24).firing(&["crash", "late"]).run(|trial| {
-        let roles = Roles::new(5 + (trial.seed % 3) as u32, 2 + (trial.seed % 4) as u32);
+        let servers = 5 + (trial.seed % 3) as u32;
+        let clients = 2 + (trial.seed % 4) as u32;
+        let roles = Roles::new(servers, clients);
         run::<Node>(trial, roles, nemesis::delay_proposal)
     });
 }
 
+/// Servers crash right after an election, a decision or a response, or partway through a handler
+/// (`crash_amid`). The invariants 2 and 5 must hold with what they have synced.
 #[test]
 fn part_c_survives_crashes_at_the_worst_moments() {
     let campaign =
@@ -88,6 +113,8 @@ fn part_c_survives_crashes_at_the_worst_moments() {
             cluster.must_converge();
         })
     });
+
+    // A server crashes while it changes its log to catch up, and keeps only some of its unsynced writes.
     Campaign::new(this_test!()).seeds(80).firing(&["disk_torn"]).run(|trial| {
         run::<Node>(trial, Roles::from_seed(trial.seed), |cluster| {
             nemesis::crash_during_repair(cluster);
@@ -97,6 +124,8 @@ fn part_c_survives_crashes_at_the_worst_moments() {
     });
 }
 
+/// Runs storms in which servers also crash and restart. Each storm checks the invariants 1 to 9, and that the
+/// cluster recovers once the faults stop.
 #[test]
 fn part_c_survives_storms_with_crashes() {
     let campaign =
@@ -104,12 +133,17 @@ fn part_c_survives_storms_with_crashes() {
     campaign
         .reaching(&[LEADER_CHANGED, LOG_RECOVERED])
         .run(|trial| storm::<Node>(trial, Roles::from_seed(trial.seed).with_crashes()));
+
+    // In a silent storm the clients crash early, and every server must still apply every decided slot
+    // (invariant 11).
     Campaign::new(this_test!())
         .seeds(150)
         .run(|trial| silent_storm::<Node>(trial, Roles::from_seed(trial.seed).with_crashes()));
 }
 
+/// Searches schedules that include crashes and restarts for a violation of a safety invariant.
 #[test]
 fn part_c_search_finds_no_violation_with_crashes() {
-    search::<Node>(this_test!(), Scope::Crashes, 1_500_000);
+    let events = 1_500_000;
+    search::<Node>(this_test!(), Scope::Crashes, events);
 }

@@ -1,4 +1,8 @@
 //! Part A: the directory, and the plan that balances the shards.
+//!
+//! Each `check` starts with the members `G1` to `G3`, of which `G1` owns `SHARD` in epoch 0. It executes the
+//! commands, and compares the shard's assignment with the expected one. `FinishMove` has the shard and the
+//! epoch of the move.
 
 use shards::balance::plan;
 use shards::directory::Directory;
@@ -14,19 +18,23 @@ use std::collections::BTreeSet;
 /// The shard that the tests move.
 const SHARD: ShardId = ShardId(3);
 
-fn begin(epoch: u64, to: u32) -> DirectoryCommand {
-    BeginMove(Move { shard: SHARD, epoch, to: GroupId(to) })
-}
+const G1: GroupId = GroupId(1);
+const G2: GroupId = GroupId(2);
+const G3: GroupId = GroupId(3);
 
-fn assigned(owner: u32, epoch: u64, destination: Option<u32>) -> Assignment {
-    Assignment { owner: GroupId(owner), epoch, destination: destination.map(GroupId) }
+/// The epoch of a move.
+struct Epoch(u64);
+
+/// Builds the command that begins to move [`SHARD`] to the group `to`.
+fn begin(Epoch(epoch): Epoch, to: GroupId) -> DirectoryCommand {
+    BeginMove(Move { shard: SHARD, epoch, to })
 }
 
 /// Executes `commands` on a directory with 3 groups, in which `g1` owns `s3`, and checks where `s3` ends up.
 /// It does so with and without pending moves of two other shards.
 #[track_caller]
 fn check(rule: &str, commands: &[DirectoryCommand], expected: Assignment) {
-    let other_moves = [0, 4].map(|shard| BeginMove(Move { shard: ShardId(shard), epoch: 1, to: GroupId(3) }));
+    let other_moves = [0, 4].map(|shard| BeginMove(Move { shard: ShardId(shard), epoch: 1, to: G3 }));
     for earlier in [&[][..], &other_moves] {
         let mut directory = Directory::new(Layout { shards: 5, groups: 3 });
         for command in earlier {
@@ -70,71 +78,98 @@ fn part_a_timestamps_are_unique_and_increasing() {
     expect("each batch of timestamps follows the previous one", [1, 2, 5].map(Response::Timestamp), firsts);
 }
 
+/// The shard's first move begins, also right after its destination has joined or its owner has left.
 #[test]
 fn part_a_move_begins_with_a_new_epoch() {
     check(
         "a move sets the epoch and the destination, and keeps the owner",
-        &[begin(1, 2)],
-        assigned(1, 1, Some(2)),
+        &[begin(Epoch(1), G2)],
+        Assignment { owner: G1, epoch: 1, destination: Some(G2) },
     );
     check(
         "a group that has joined can get a shard",
-        &[Join(GroupId(9)), begin(1, 9)],
-        assigned(1, 1, Some(9)),
+        &[Join(GroupId(9)), begin(Epoch(1), GroupId(9))],
+        Assignment { owner: G1, epoch: 1, destination: Some(GroupId(9)) },
     );
     check(
         "a group that has left can give up a shard",
-        &[Leave(GroupId(1)), begin(1, 2)],
-        assigned(1, 1, Some(2)),
+        &[Leave(G1), begin(Epoch(1), G2)],
+        Assignment { owner: G1, epoch: 1, destination: Some(G2) },
     );
 }
 
+/// Each `BeginMove` violates one condition, so the shard's assignment must stay as it was.
 #[test]
 fn part_a_invalid_move_does_not_begin() {
-    let unmoved = assigned(1, 0, None);
+    let unmoved = Assignment { owner: G1, epoch: 0, destination: None };
     for epoch in [0, 2] {
-        check("a move needs the epoch that follows the shard's", &[begin(epoch, 2)], unmoved);
+        check("a move needs the epoch that follows the shard's", &[begin(Epoch(epoch), G2)], unmoved);
     }
-    check("a shard does not move to its owner", &[begin(1, 1)], unmoved);
-    check("a shard does not move to the directory", &[begin(1, 0)], unmoved);
-    check("a shard does not move to an unknown group", &[Join(GroupId(9)), begin(1, 4)], unmoved);
-    check("a shard does not move to a group that has left", &[Leave(GroupId(2)), begin(1, 2)], unmoved);
+    check("a shard does not move to its owner", &[begin(Epoch(1), G1)], unmoved);
+    check("a shard does not move to the directory", &[begin(Epoch(1), GroupId::DIRECTORY)], unmoved);
+    check(
+        "a shard does not move to an unknown group",
+        &[Join(GroupId(9)), begin(Epoch(1), GroupId(4))],
+        unmoved,
+    );
+    check("a shard does not move to a group that has left", &[Leave(G2), begin(Epoch(1), G2)], unmoved);
+
     for epoch in [1, 2] {
-        check("a pending move is not replaced", &[begin(1, 2), begin(epoch, 3)], assigned(1, 1, Some(2)));
+        check(
+            "a pending move is not replaced",
+            &[begin(Epoch(1), G2), begin(Epoch(epoch), G3)],
+            Assignment { owner: G1, epoch: 1, destination: Some(G2) },
+        );
     }
 }
 
+/// The shard moves from `G1` to `G2` in epoch 1.
 #[test]
 fn part_a_finished_move_changes_the_owner() {
     let finish = FinishMove(SHARD, 1);
-    let moved = assigned(2, 1, None);
-    check("the destination becomes the owner", &[begin(1, 2), finish.clone()], moved);
+    let moved = Assignment { owner: G2, epoch: 1, destination: None };
+
+    check("the destination becomes the owner", &[begin(Epoch(1), G2), finish.clone()], moved);
     check(
         "a move finishes even if its destination has left",
-        &[begin(1, 2), Leave(GroupId(2)), finish],
+        &[begin(Epoch(1), G2), Leave(G2), finish],
         moved,
     );
 }
 
+/// The shard moves to `G2` and back. After each of those 4 commands, every command so far arrives once more.
 #[test]
 fn part_a_delayed_commands_change_nothing() {
-    let there_and_back = [begin(1, 2), FinishMove(SHARD, 1), begin(2, 1), FinishMove(SHARD, 2)];
-    let states =
-        [assigned(1, 1, Some(2)), assigned(2, 1, None), assigned(2, 2, Some(1)), assigned(1, 2, None)];
+    let there_and_back =
+        [begin(Epoch(1), G2), FinishMove(SHARD, 1), begin(Epoch(2), G1), FinishMove(SHARD, 2)];
+
+    // The shard's assignment after each of the commands.
+    let states = [
+        Assignment { owner: G1, epoch: 1, destination: Some(G2) },
+        Assignment { owner: G2, epoch: 1, destination: None },
+        Assignment { owner: G2, epoch: 2, destination: Some(G1) },
+        Assignment { owner: G1, epoch: 2, destination: None },
+    ];
+
     for (last, state) in states.into_iter().enumerate() {
         for duplicate in &there_and_back[..=last] {
             let commands = [&there_and_back[..=last], std::slice::from_ref(duplicate)].concat();
             check("a delayed duplicate has no effect", &commands, state);
         }
     }
-    check("a move that has not begun does not finish", &[FinishMove(SHARD, 0)], assigned(1, 0, None));
-    check("a move finishes only with its own epoch", &[begin(1, 2), FinishMove(SHARD, 2)], states[0]);
 
-    let moved = [begin(1, 2), FinishMove(SHARD, 1)];
+    check(
+        "a move that has not begun does not finish",
+        &[FinishMove(SHARD, 0)],
+        Assignment { owner: G1, epoch: 0, destination: None },
+    );
+    check("a move finishes only with its own epoch", &[begin(Epoch(1), G2), FinishMove(SHARD, 2)], states[0]);
+
+    let moved = [begin(Epoch(1), G2), FinishMove(SHARD, 1)];
     for (rule, command) in [
-        ("a rival's proposal for a finished move has no effect", begin(1, 3)),
-        ("a shard does not move to its new owner", begin(2, 2)),
-        ("a later move also needs the epoch that follows the shard's", begin(3, 3)),
+        ("a rival's proposal for a finished move has no effect", begin(Epoch(1), G3)),
+        ("a shard does not move to its new owner", begin(Epoch(2), G2)),
+        ("a later move also needs the epoch that follows the shard's", begin(Epoch(3), G3)),
         ("a move that has not begun does not finish", FinishMove(SHARD, 2)),
     ] {
         check(rule, &[&moved[..], &[command]].concat(), states[1]);
@@ -152,8 +187,15 @@ fn placement(members: &[u32], owners: &[u32]) -> Placement {
     placement.groups = members.iter().copied().map(GroupId).collect();
     placement.retired =
         owners.iter().filter(|owner| !members.contains(owner)).copied().map(GroupId).collect();
-    placement.shards =
-        owners.iter().zip(0..).map(|(owner, shard)| assigned(*owner, epoch_of(shard), None)).collect();
+    placement.shards = owners
+        .iter()
+        .zip(0..)
+        .map(|(owner, shard)| Assignment {
+            owner: GroupId(*owner),
+            epoch: epoch_of(shard),
+            destination: None,
+        })
+        .collect();
     placement
 }
 
@@ -186,13 +228,17 @@ fn rebalance(members: &[u32], owners: &[u32]) -> (Vec<Move>, Vec<u32>) {
     (moves, after)
 }
 
+/// `rebalance` applies a plan, and checks its epochs and that the result is balanced.
 #[test]
 fn part_a_plan_balances_the_shards() {
+    // Every way in which the groups 1 to 4 can own up to 4 shards, for several sets of members.
     for members in MEMBER_SETS {
         for owners in (1..=4).flat_map(all_owners) {
             let _ = rebalance(members, &owners);
         }
     }
+
+    // Group 1 owns 64 shards at first. The members then become the groups `first..=last`, in 7 steps.
     let mut owners = vec![1; 64];
     for (first, last) in [(1, 2), (1, 3), (1, 7), (3, 7), (7, 7), (7, 80), (70, 80)] {
         owners = rebalance(&Vec::from_iter(first..=last), &owners).1;

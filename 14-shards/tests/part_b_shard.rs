@@ -1,4 +1,7 @@
 //! Part B: the versions, locks and decisions of one shard.
+//!
+//! `shard_with` takes the versions as `(key, commit_ts, value)`, where `None` is a tombstone, and then the
+//! locks as `(key, start_ts)`. `rows` prints a version as `x@10=red`.
 
 mod harness;
 
@@ -20,10 +23,14 @@ fn decide(shard: &mut Shard, start_ts: u64, proposal: Decision) -> Response {
     shard.apply(ShardCommand::Decide { start_ts, proposal })
 }
 
+/// The key `x` is written at 10 and 20, and deleted at 30. Transactions read it at timestamps around those.
 #[test]
 fn part_b_read_sees_its_snapshot() {
     let mut shard =
         shard_with(&[("x", 10, Some("red")), ("x", 20, Some("blue")), ("x", 30, None)], &[("y", 1)]);
+
+    // A reader's `start_ts`, and the `commit_ts` and the value that it finds. A key without a version has the
+    // `commit_ts` 0.
     let snapshots =
         [(9, 0, None), (11, 10, Some("red")), (19, 10, Some("red")), (21, 20, Some("blue")), (31, 30, None)];
     for (start_ts, commit_ts, value) in snapshots {

@@ -1,8 +1,18 @@
 //! Part C: transactions with snapshot isolation, and lock resolution.
+//!
+//! In a `Store`, every transaction has a client of its own, and the clients are named `c1`, `c2`, … in the
+//! order in which they start. `appending("x y")` is a transaction that reads the lists `x` and `y` and
+//! appends its client's name to them, so `x=[c1 c2]` lists the writers of `x`. `begin` starts a transaction,
+//! and `commit` also runs it to its end and returns what it has read. The keys `x`, `y`, `z` and `c` are in 4
+//! different shards.
+//!
+//! `at_every_step` repeats a scenario with the task interrupted after 0, 1, 2, … messages. `check_history`
+//! checks invariant 4, and that the appends of exactly the committed transactions have taken effect, once
+//! each.
 
 mod harness;
 
-use harness::{Handle, LOCK_TTL, MOMENT, Packet, Store, at_every_step, keys, writes};
+use harness::{Handle, LOCK_TTL, MOMENT, Packet, Store, appending, at_every_step, keys, reading, writes};
 use shards::Key;
 use shards::message::{Response, Version, Writes};
 use shards::rules::goal;
@@ -16,16 +26,19 @@ fn store() -> Store {
 /// Returns a store in which `c1` has begun to append to `x`, `y` and `z`, which are in 3 shards.
 fn with_writer() -> (Store, Handle) {
     let mut store = store();
-    let writer = store.begin("", "x y z");
+    let writer = store.begin(appending("x y z"));
     (store, writer)
 }
 
+/// A transaction reads some keys and writes none. It must be ready only when it has all values, and send
+/// nothing more.
 #[test]
 fn part_c_read_only_transaction_only_reads() {
     for (names, expected) in [("", ""), ("x", "x=[]"), ("a x y", "a=[] x=[] y=[]")] {
         let mut store = store();
-        let values = store.commit(names, "");
+        let values = store.commit(reading(names));
         store.expect("a transaction is ready when it has read all of its keys", expected, &values);
+
         store.run_for(MOMENT);
         let mut others: Vec<_> = store.sent.iter().map(|packet| packet.command.name()).collect();
         others.retain(|name| !["Query", "Timestamps", "Read"].contains(name));
@@ -35,17 +48,19 @@ fn part_c_read_only_transaction_only_reads() {
     // The keys a and y are in the same shard.
     for late in ["a", "x", "z"] {
         let mut store = store();
-        store.commit("", "a x");
-        store.commit("", "x y z");
+        store.commit(appending("a x"));
+        store.commit(appending("x y z"));
         store.case = format!("the reads in the shard of {late} are delayed");
         store.hold(move |packet| packet.is("Read", late));
-        let reader = store.begin("a c x y z", "");
+
+        let reader = store.begin(reading("a c x y z"));
         store.run_for(MOMENT);
         store.expect(
             "a transaction is not ready while a read is missing",
             0,
             store.task(reader).ready_events,
         );
+
         store.release();
         store.await_commit(reader);
         let rule = "each value is stored under its own key, in whichever order the responses arrive";
@@ -68,6 +83,7 @@ fn check_commit(store: &mut Store, reads: &str, writes: Writes) {
 
     let commit_ts = writes.keys().map(|key| store.newest(key).commit_ts).max().unwrap_or(0);
     store.expect("a committed transaction adds new versions", true, commit_ts > earlier_ts);
+
     for (key, value) in writes {
         let rule = format!("the write of {key} becomes a version at the transaction's commit timestamp");
         store.expect(&rule, Version { commit_ts, value }, store.newest(&key));
@@ -76,6 +92,9 @@ fn check_commit(store: &mut Store, reads: &str, writes: Writes) {
     store.expect(&format!("the keys {only_read:?} are only read, and get no version"), before, after);
 }
 
+/// One transaction after another reads and writes keys in several shards; `None` deletes a key.
+/// `check_commit` checks that exactly the written keys get a version, all at one timestamp, and that no lock
+/// is left.
 #[test]
 fn part_c_commit_writes_every_shard() {
     let mut store = store();
@@ -102,19 +121,22 @@ fn part_c_commit_writes_every_shard() {
 
     store.case = "the first Resolve for each shard is lost".to_string();
     store.hold(Packet::cleans_up);
-    store.commit("", "x y z");
+    store.commit(appending("x y z"));
     store.settle();
     store.lose_held();
     store.run_for(LOCK_TTL);
     store.expect_no_locks("a committed transaction resolves its own locks, even if a message is lost");
 }
 
+/// `c1` writes `x` and `y`, `c2` reads `x`, and `c3` overwrites both. The further reads of `c2` must not see
+/// `c3`.
 #[test]
 fn part_c_later_reads_use_the_same_snapshot() {
     let mut store = store();
-    store.commit("", "x y");
+    store.commit(appending("x y"));
     let reader = store.begin_reading("x");
-    store.commit("", "x y");
+    store.commit(appending("x y"));
+
     for names in ["y", "x", ""] {
         store.read_more(reader, names);
         store.expect(
@@ -125,18 +147,21 @@ fn part_c_later_reads_use_the_same_snapshot() {
     }
 }
 
+/// A transaction watches `x` since a timestamp, after which another one has written `x` or `y`. The client
+/// detects a write to `x` by the commit timestamp of the version in the watcher's snapshot.
 #[test]
 fn part_c_watch_fails_only_if_its_key_was_written() {
     // The second write restores the value, and the third one deletes the key.
     for (key, value) in [("x", Some("new")), ("x", Some("c1")), ("x", None), ("y", Some("new"))] {
         let mut store = store();
         store.case = format!("x is watched, and then {key} is set to {value:?}");
-        store.commit("", "x y");
+        store.commit(appending("x y"));
         let (_, since) = store.timestamp();
         let writer = store.begin_reading("");
         store.write(writer, &[(key, value)]);
         store.await_commit(writer);
 
+        // The watcher reads `y`, watches `x`, and writes `z`.
         let watcher = store.spawn(|client| client.begin(keys("y"), vec![("x".into(), since)]));
         store.run_for(MOMENT);
         store.write(watcher, &[("z", Some("new"))]);
@@ -146,6 +171,8 @@ fn part_c_watch_fails_only_if_its_key_was_written() {
     }
 }
 
+/// A reader starts while one of the writer's prewrites is delayed, and finds no lock on that key. The writer
+/// must therefore commit above the reader's snapshot, so that the reader sees none of its writes.
 #[test]
 fn part_c_commit_timestamp_follows_all_prewrites() {
     for late in ["x", "y", "z"] {
@@ -154,8 +181,10 @@ fn part_c_commit_timestamp_follows_all_prewrites() {
         store.hold(move |packet| packet.is("Prewrite", late));
         store.run_for(MOMENT);
         let reader = store.begin_reading(late);
+
         store.release();
         store.await_commit(writer);
+
         store.read_more(reader, "x y z");
         store.expect(
             "a snapshot has all writes of a transaction or none",
@@ -165,13 +194,15 @@ fn part_c_commit_timestamp_follows_all_prewrites() {
     }
 }
 
+/// `c2` writes one of the keys of `c1` while `c1` is interrupted. If `c1` retried with its old reads, it
+/// would overwrite the append of `c2`, and `check_history` would report the lost update.
 #[test]
 fn part_c_retry_starts_from_a_new_snapshot() {
     for key in ["y", "x", "z"] {
         at_every_step(with_writer, |store, first| {
             store.case += &format!("Then c2 appends to {key}.");
             store.pause(first);
-            store.commit("", key);
+            store.commit(appending(key));
             store.resume(first);
             store.await_commit(first);
             store.check_history("x y z");
@@ -184,13 +215,16 @@ fn part_c_retry_starts_from_a_new_snapshot() {
         store
             .run_until("a conflict starts a new attempt", |store| store.task(writer).ready_events == attempt);
         store.pause(writer);
-        store.commit("", ["x", "y", "z"][attempt % 3]);
+        store.commit(appending(["x", "y", "z"][attempt % 3]));
         store.resume(writer);
     }
+
     store.await_commit(writer);
     store.check_history("x y z");
 }
 
+/// The first attempt of `c1` fails after it has locked some keys. The second attempt writes other keys, so
+/// any lock, value or response of the first one is a leftover.
 #[test]
 fn part_c_retry_leaves_nothing_of_the_old_attempt() {
     for (conflicting, slow) in [("y", "x"), ("x", "y"), ("z", "y"), ("x", "z")] {
@@ -199,29 +233,37 @@ fn part_c_retry_leaves_nothing_of_the_old_attempt() {
             format!("c1 has a conflict on {conflicting}, and the Ok to its prewrite of {slow} is delayed");
         let loser = store.begin_reading("c");
         store.read_more(loser, conflicting);
-        store.commit("", &format!("c {conflicting}"));
+        // The transaction has been ready once for each of its two reads.
+        let earlier_ready_events = 2;
+        store.commit(appending(&format!("c {conflicting}")));
         store.settle();
 
         store.hold(move |packet| packet.is("Prewrite", slow) && packet.response == Some(Response::Ok));
         store.write(loser, &[("x", Some("old")), ("y", Some("old")), ("z", Some("old"))]);
         store.run_for(MOMENT);
+
         // A design may wait for the delayed response before it retries.
         store.release();
-        store.run_until("a conflict starts a new attempt", |store| store.task(loser).ready_events > 2);
+        store.run_until("a conflict starts a new attempt", |store| {
+            store.task(loser).ready_events > earlier_ready_events
+        });
         let expected = format!("c=[c2] {conflicting}=[c2]");
         store.expect("the new attempt reads all of the read set again", expected, store.values(loser));
+
         store.run_for(MOMENT);
         store.expect_no_locks("the old attempt is rolled back");
+
         let rule =
             "the new attempt becomes ready once, because it gets no response that was meant for the old one";
-        store.expect(rule, 1, store.task(loser).ready_events - 2);
+        store.expect(rule, 1, store.task(loser).ready_events - earlier_ready_events);
 
         store.write(loser, &[("b", Some("new"))]);
         store.await_commit(loser);
-        let values = store.commit(&format!("b {slow}"), "");
+        let values = store.commit(reading(&format!("b {slow}")));
         store.expect("only the last attempt's writes take effect", format!("b=[new] {slow}=[]"), values);
     }
 
+    // Another client aborts the first attempt, and the messages that roll it back are lost once.
     let mut store = store();
     let loser = store.begin_reading("");
     store.write(loser, &[("x", Some("old")), ("y", Some("old")), ("z", Some("old"))]);
@@ -232,12 +274,15 @@ fn part_c_retry_leaves_nothing_of_the_old_attempt() {
     store.run_for(LOCK_TTL);
     store.expect_attempts("a decision to abort starts a new attempt", loser, 2);
     store.expect_no_locks("the old attempt is rolled back, even if a message is lost");
+
     store.write(loser, &[]);
     store.await_commit(loser);
-    let values = store.commit("x y z", "");
+    let values = store.commit(reading("x y z"));
     store.expect("only the last attempt's writes take effect", "x=[] y=[] z=[]", &values);
 }
 
+/// Shards begin to respond with `TooOld` while `c1` is interrupted. It must still commit once, and leave no
+/// locks.
 #[test]
 fn part_c_attempt_that_is_too_old_is_retried() {
     for fenced in ["x", "y", "z", "x y z"] {
@@ -254,17 +299,20 @@ fn part_c_attempt_that_is_too_old_is_retried() {
     }
 }
 
+/// While `c1` is interrupted, `c2` writes only keys that `c1` does not write. `c1` must commit in its first
+/// attempt.
 #[test]
 fn part_c_only_a_conflict_causes_a_retry() {
     let start = || {
         let mut store = store();
-        let writer = store.begin("a c", "x y");
+        let writer = store.begin(reading("a c").appending("x y"));
         (store, writer)
     };
+
     at_every_step(start, |store, writer| {
         store.case += "Then c2 appends to a and c, which c1 only reads, and to z.";
         store.pause(writer);
-        store.commit("", "a c z");
+        store.commit(appending("a c z"));
         store.resume(writer);
         store.await_commit(writer);
         store.expect_attempts("under snapshot isolation, only the written keys can conflict", writer, 1);
@@ -272,15 +320,18 @@ fn part_c_only_a_conflict_causes_a_retry() {
     });
 }
 
+/// `c1` crashes at every possible step. One reader meets its lock on `first_key`, and a second one then reads
+/// all keys.
 #[test]
 fn part_c_crashed_client_leaves_all_or_nothing() {
     for first_key in ["x", "y", "z"] {
         at_every_step(with_writer, |store, writer| {
             store.pause(writer);
-            store.commit(first_key, "");
+            store.commit(reading(first_key));
+
             let has_committed = store.has_committed(writer);
             let expected = if has_committed { "x=[c1] y=[c1] z=[c1]" } else { "x=[] y=[] z=[]" };
-            let values = store.commit("x y z", "");
+            let values = store.commit(reading("x y z"));
             store.expect(
                 "readers roll a crashed transaction forward if it committed, or else back",
                 expected,
@@ -290,6 +341,8 @@ fn part_c_crashed_client_leaves_all_or_nothing() {
     }
 }
 
+/// `c1` has committed, but the responses to its proposal are delayed while `c2` appends to `y`. `c1` must
+/// wait for the decision instead of retrying.
 #[test]
 fn part_c_lost_response_commits_once() {
     let (mut store, writer) = with_writer();
@@ -302,13 +355,17 @@ fn part_c_lost_response_commits_once() {
         &None,
         &store.task(writer).outcome,
     );
-    store.commit("", "y");
+
+    store.commit(appending("y"));
     store.release();
     store.await_commit(writer);
-    let values = store.commit("x y z", "");
+    let values = store.commit(reading("x y z"));
     store.expect("a transaction commits once", "x=[c1] y=[c1 c2] z=[c1]", &values);
 
     let (mut store, writer) = with_writer();
+
+    // The proposal is delayed until the safe point has passed the transaction, so its response is
+    // `Forgotten`.
     store.hold(Packet::proposes_commit);
     store.settle();
     store.change_shards(|shard, timestamp| shard.safe_point = timestamp);
@@ -318,6 +375,9 @@ fn part_c_lost_response_commits_once() {
     store.expect(rule, &Some(Outcome::Unknown), &store.task(writer).outcome);
 }
 
+/// `c1` gives up at every possible step of its first attempt, or of the attempt after a wound or a conflict.
+/// `give_up` checks that the outcome is `Unknown` if `c1` has an open proposal to commit, and that it is
+/// otherwise `Aborted`, with no locks left.
 #[test]
 fn part_c_timeout_is_not_an_abort() {
     let after_a_wound = || {
@@ -330,6 +390,7 @@ fn part_c_timeout_is_not_an_abort() {
         store.overtake(writer, "y");
         (store, writer)
     };
+
     for start in [with_writer, after_a_wound, after_a_conflict] {
         at_every_step(start, |store, writer| {
             store.give_up(writer);
@@ -343,21 +404,25 @@ fn part_c_timeout_is_not_an_abort() {
     store.give_up(reader);
 }
 
+/// The older `c1` writes a key that the younger `c2` has locked. `c2` has proposed to commit, but that
+/// proposal is delayed.
 #[test]
 fn part_c_older_transaction_wounds_a_younger_one() {
     for (key, expected) in [("y", "x=[c2] y=[c1 c2]"), ("x", "x=[c1 c2] y=[c2]")] {
         let mut store = store();
         let older = store.begin_reading("");
-        let younger = store.begin("", "x y");
+        let younger = store.begin(appending("x y"));
         store.hold(move |packet| packet.client == younger.0 && packet.proposes_commit());
         store.run_for(MOMENT);
+
         store.write(older, &[(key, Some("c1"))]);
         store.run_for(MOMENT);
         let rule = "an older transaction aborts a younger lock holder without waiting for the lock to expire";
         store.expect(rule, &Some(Outcome::Committed), &store.task(older).outcome);
+
         store.release();
         store.await_commit(younger);
-        let values = store.commit("x y", "");
+        let values = store.commit(reading("x y"));
         store.expect("a wounded transaction retries", expected, &values);
     }
 
@@ -366,16 +431,19 @@ fn part_c_older_transaction_wounds_a_younger_one() {
         store.case =
             format!("c2 has committed, but has not resolved its locks when the older c1 prewrites {key}");
         let older = store.begin_reading("");
-        let younger = store.begin("", "x y");
+        let younger = store.begin(appending("x y"));
         store.hold(move |packet| packet.client == younger.0 && packet.cleans_up());
         store.run_for(MOMENT);
+
         store.write(older, &[(key, Some("c1"))]);
         store.run_for(MOMENT);
-        let values = store.commit("x y", "");
+        let values = store.commit(reading("x y"));
         store.expect("a wound that comes too late rolls the lock forward", "x=[c2] y=[c2]", &values);
     }
 }
 
+/// The older `c1` holds its locks, and its proposal to commit is delayed for 90% of their TTL. The younger
+/// `c2` needs one of the locked keys meanwhile.
 #[test]
 fn part_c_younger_transaction_waits_for_an_older_one() {
     for (reads, appends) in [("", "y"), ("", "x"), ("z", ""), ("x y z", "")] {
@@ -383,8 +451,10 @@ fn part_c_younger_transaction_waits_for_an_older_one() {
         store.case = format!("c2 reads [{reads}] and appends to [{appends}]");
         store.hold(Packet::proposes_commit);
         store.run_for(MOMENT);
-        let younger = store.begin(reads, appends);
+
+        let younger = store.begin(reading(reads).appending(appends));
         store.run_for(LOCK_TTL * 9 / 10);
+
         store.release();
         store.await_commit(older);
         let rule = "a younger transaction does not abort an older lock holder before the lock expires";
@@ -397,14 +467,18 @@ fn part_c_younger_transaction_waits_for_an_older_one() {
     store.case = "the locks of c1 expire, but its commit arrives before the proposal to abort it".to_string();
     store.hold(|packet| packet.command.name() == "Decide");
     store.run_for(MOMENT);
-    let younger = store.begin("x y z", "");
+    let younger = store.begin(reading("x y z"));
     store.run_for(LOCK_TTL * 2);
+
+    // This hold replaces the first, so both proposals now arrive.
     store.hold(move |packet| packet.client == older.0 && packet.cleans_up());
     store.await_commit(younger);
     let rule = "an expired lock is rolled forward if its transaction has committed";
     store.expect(rule, "x=[c1] y=[c1] z=[c1]", &store.values(younger));
 }
 
+/// `c1` commits, but its `Resolve` commands are delayed, and then it crashes. A reader must get past its
+/// locks without any time passing.
 #[test]
 fn part_c_committed_lock_is_resolved_without_waiting() {
     let (mut store, writer) = with_writer();
@@ -414,28 +488,36 @@ fn part_c_committed_lock_is_resolved_without_waiting() {
     store.expect(rule, &Some(Outcome::Committed), &store.task(writer).outcome);
 
     store.pause(writer);
-    let reader = store.begin("x y z", "");
+    let reader = store.begin(reading("x y z"));
     store.settle();
     let rule = "a reader asks the primary shard and rolls a committed lock forward, without waiting";
     store.expect(rule, "x=[c1] y=[c1] z=[c1]", &store.values(reader));
 }
 
+/// 18 transactions start at once, and each appends to two of the same three keys.
 #[test]
 fn part_c_transactions_on_hot_keys_all_commit() {
     let mut store = store();
-    let handles: Vec<_> = (0..18).map(|index| store.begin("", ["x y", "y z", "x z"][index % 3])).collect();
+    let handles: Vec<_> =
+        (0..18).map(|index| store.begin(appending(["x y", "y z", "x z"][index % 3]))).collect();
+
     store.run_for(LOCK_TTL / 2);
     let unfinished = handles.iter().filter(|handle| store.task(**handle).outcome.is_none()).count();
     let rule = "wound-wait lets 18 conflicting transactions finish before any lock expires";
     store.expect(rule, "0 are unfinished", &format!("{unfinished} are unfinished"));
+
     for handle in handles {
         store.await_commit(handle);
     }
     store.check_history("x y z");
 }
 
+/// Runs storms under snapshot isolation, without moves or garbage collection. Each storm checks that a
+/// transaction has one decision (invariant 3), that the history satisfies snapshot isolation (4), and that
+/// all transactions finish once the faults stop (5).
 #[test]
 fn part_c_snapshot_isolation_holds_in_any_storm() {
+    // The runs must include a wound, a wound that comes too late, and an unknown outcome.
     Campaign::new(this_test!())
         .seeds(400)
         .reaching(&[goal::WOUNDED, goal::LATE_WOUND, goal::UNKNOWN])

@@ -1,8 +1,23 @@
 //! Part D: validating reads, which makes transactions strictly serializable.
+//!
+//! `shard_with` takes the versions as `(key, commit_ts, value)`, where `None` is a tombstone, and then the
+//! locks as `(key, start_ts)`. `rows` prints a version as `x@10=red`.
+//!
+//! In a `Store`, every transaction has a client of its own, and the clients are named `c1`, `c2`, … in the
+//! order in which they start. `appending("x y")` is a transaction that reads the lists `x` and `y` and
+//! appends its client's name to them, so `x=[c1 c2]` lists the writers of `x`. `begin` starts a transaction,
+//! and `commit` also runs it to its end and returns what it has read. The keys `x`, `y`, `z` and `c` are in 4
+//! different shards.
+//!
+//! `at_every_step` repeats a scenario with the task interrupted after 0, 1, 2, … messages. `check_history`
+//! checks invariant 4, and that the appends of exactly the committed transactions have taken effect, once
+//! each.
 
 mod harness;
 
-use harness::{Handle, MOMENT, Packet, Store, at_every_step, holder, keys, rows, shard_with, writes};
+use harness::{
+    Handle, MOMENT, Packet, Store, appending, at_every_step, holder, keys, reading, rows, shard_with, writes,
+};
 use shards::message::{Lock, Response, ShardCommand};
 use shards::rules::goal;
 use shards::shard::Shard;
@@ -64,45 +79,54 @@ fn part_d_validation_is_blocked_by_a_lock_that_may_commit_first() {
     check_validation(rule, shard_with(&[], &[("a", 25), ("x", 20), ("y", 31)]), Response::Ok);
 }
 
+/// A transaction writes `y` and only reads 4 other keys. The `Validate` for one of them is delayed.
 #[test]
 fn part_d_commit_waits_for_every_validation() {
     // The key a is in the same shard as y.
     for late in ["c", "x", "z", "a"] {
         let mut store = Store::new(Isolation::Serializable);
-        let transaction = store.begin("a c x z", "y");
+        let transaction = store.begin(reading("a c x z").appending("y"));
         store.hold(move |packet| packet.is("Validate", late));
         store.run_for(MOMENT);
         let rule = format!(
             "a transaction that has read {late} does not propose to commit until {late} is validated"
         );
         store.expect(&rule, None, store.sent.iter().find(|it| it.proposes_commit()).map(|it| &it.command));
+
         store.release();
         store.await_commit(transaction);
     }
+
+    // This transaction writes every key that it reads.
     let mut store = Store::new(Isolation::Serializable);
-    store.commit("", "x y");
+    store.commit(appending("x y"));
     let proposed = store.sent.iter().any(Packet::proposes_commit);
     store.expect("a transaction with nothing to validate proposes to commit", true, proposed);
 }
 
 /// Each transaction reads the key that the other writes. Both are interrupted at every possible step.
+/// `check_history` reports a cycle if both commit without seeing each other.
 #[test]
 fn part_d_write_skew_is_prevented() {
     let start = || {
         let mut store = Store::new(Isolation::Serializable);
-        let first = store.begin("x", "y");
+        let first = store.begin(reading("x").appending("y"));
         (store, first)
     };
+
+    // `c2` is interrupted after `count` messages.
     for count in 0..24 {
         at_every_step(start, |store, first| {
             store.pause(first);
-            let second = store.begin("y", "x");
+            let second = store.begin(reading("y").appending("x"));
             store.deliver(count);
             store.case += &format!("Then c2 gets up to {count} messages, and c1 continues first.");
             store.pause(second);
+
             store.resume(first);
             store.run_for(MOMENT);
             store.resume(second);
+
             store.await_commit(first);
             store.await_commit(second);
             store.check_history("x y");
@@ -112,18 +136,21 @@ fn part_d_write_skew_is_prevented() {
 
 /// If `c1` validates `x` before it has its commit timestamp, `c2` can write `x` in between. The read-only
 /// `c3` then sees `c2` but not `c1`, although `c1` has not seen `c2`.
+/// `check_history` reports that as a cycle.
 #[test]
 fn part_d_reads_stay_valid_until_the_commit_timestamp() {
     let start = || {
         let mut store = Store::new(Isolation::Serializable);
-        let first = store.begin("x", "y");
+        let first = store.begin(reading("x").appending("y"));
         (store, first)
     };
+
     at_every_step(start, |store, first| {
         store.pause(first);
-        store.commit("", "x");
-        let witness = store.begin("x y", "");
+        store.commit(appending("x"));
+        let witness = store.begin(reading("x y"));
         store.run_for(MOMENT);
+
         store.resume(first);
         store.await_commit(first);
         store.await_commit(witness);
@@ -135,7 +162,7 @@ fn part_d_reads_stay_valid_until_the_commit_timestamp() {
 /// `a`, `c` and `x`, and writes `x` and `y`.
 fn with_watcher() -> (Store, Handle) {
     let mut store = Store::new(Isolation::Serializable);
-    store.commit("", "a x");
+    store.commit(appending("a x"));
     store.settle();
     let (client, start_ts) = store.timestamp();
     let watches = keys("a c x").into_iter().map(|key| (key, start_ts)).collect();
@@ -144,22 +171,26 @@ fn with_watcher() -> (Store, Handle) {
     (store, watcher)
 }
 
+/// `c2` watches keys without reading them. It must commit if none of them changes, and never above a later
+/// write to one of them.
 #[test]
 fn part_d_watched_keys_are_validated() {
     let (mut store, watcher) = with_watcher();
     store.run_for(MOMENT);
     let rule = "a transaction from begin_at commits without reading, if no watched key is written";
     store.expect(rule, &Some(Outcome::Committed), &store.task(watcher).outcome);
-    let values = store.commit("a c x y", "");
+
+    let values = store.commit(reading("a c x y"));
     store.expect(rule, "a=[c1] c=[] x=[c2] y=[c2]", &values);
 
     for key in ["a", "c", "x"] {
         at_every_step(with_watcher, |store, watcher| {
             store.case += &format!("Then c3 appends to {key}, which c2 watches.");
             store.pause(watcher);
-            store.commit("", key);
+            store.commit(appending(key));
             store.settle();
             let written_at = store.newest(&key.into()).commit_ts;
+
             store.resume(watcher);
             let outcome = store.finish(watcher);
             store.run_for(MOMENT);
@@ -177,31 +208,38 @@ fn part_d_watched_keys_are_validated() {
         });
     }
 
+    // Another client aborts the first attempt.
     let (mut store, watcher) = with_watcher();
     store.wound(watcher);
     store.run_for(MOMENT);
     let rule = "the second attempt of a transaction from begin_at reads the watched keys, and becomes ready";
     store.expect(rule, "a=[c1] c=[] x=[c1]", &store.values(watcher));
+
     store.write(watcher, &[("y", Some("c2"))]);
     store.await_commit(watcher);
 }
 
+/// Another transaction overwrites what `c1` has read, but `c1` comes first in the serial order, so it must
+/// not retry.
 #[test]
 fn part_d_harmless_writes_cause_no_retry() {
     let mut store = Store::new(Isolation::Serializable);
     store.case = "c2 writes x and z after c1 has obtained its commit timestamp".to_string();
-    let first = store.begin("x z", "y");
+    let first = store.begin(reading("x z").appending("y"));
     store.hold(move |packet| packet.client == first.0 && packet.command.name() == "Validate");
     store.run_for(MOMENT);
-    store.commit("", "x z");
+
+    store.commit(appending("x z"));
     store.release();
     store.await_commit(first);
     store.expect_attempts("a write above the commit timestamp is no conflict", first, 1);
     store.check_history("x y z");
 
     let mut store = Store::new(Isolation::Serializable);
+
+    // A read-only transaction takes effect at its start timestamp.
     let reader = store.begin_reading("x y");
-    store.commit("", "x y");
+    store.commit(appending("x y"));
     store.settle();
     let already_sent = store.sent.len();
     store.write(reader, &[]);
@@ -211,18 +249,20 @@ fn part_d_harmless_writes_cause_no_retry() {
     store.expect(rule, vec![], sent);
 }
 
+/// `c2` has read 4 keys. Before each of its attempts to commit, another transaction writes one of them.
 #[test]
 fn part_d_failed_validation_is_rolled_back_and_retried() {
     let mut store = Store::new(Isolation::Serializable);
-    store.commit("", "a b");
+    store.commit(appending("a b"));
     let transaction = store.begin_reading("a b");
     store.read_more(transaction, "c z");
+
     // The keys b and z share a shard, as do a and y. The keys c and z do not exist at first.
     for key in ["a", "b", "c", "z"] {
         for value in [Some("new"), None] {
             store.case = format!("another transaction writes {key}, and then c2 sets x and y to {value:?}");
             let ready_events = store.task(transaction).ready_events;
-            store.commit("", key);
+            store.commit(appending(key));
             store.write(transaction, &[("x", value), ("y", value)]);
             store.run_for(MOMENT);
             let rule = "every attempt validates all keys that it has read, and retries if one has changed";
@@ -234,14 +274,16 @@ fn part_d_failed_validation_is_rolled_back_and_retried() {
 
     store.case = "c2 has written c in an earlier attempt, and only reads it in this one".to_string();
     for written in ["c", "x"] {
-        store.commit("", "c");
+        store.commit(appending("c"));
         store.write(transaction, &[(written, Some("new"))]);
         store.run_for(MOMENT);
         store.expect("a transaction retries if c has changed", &None, &store.task(transaction).outcome);
     }
+
     store.write(transaction, &[("x", Some("new"))]);
     store.await_commit(transaction);
 
+    // Shards begin to respond with `TooOld` while a validating transaction is interrupted.
     for fenced in ["c", "z", "c x y z"] {
         at_every_step(with_validating_writer, |store, writer| {
             store.case += &format!("Then the shards of [{fenced}] are fenced above its start timestamp.");
@@ -257,10 +299,11 @@ fn part_d_failed_validation_is_rolled_back_and_retried() {
 
     let mut store = Store::new(Isolation::Serializable);
     store.case = "c2 has read c, and the shard of c is fenced before it is validated".to_string();
-    store.commit("", "c");
-    let writer = store.begin("c", "x y");
+    store.commit(appending("c"));
+    let writer = store.begin(reading("c").appending("x y"));
     store.hold(|packet| packet.command.name() == "Validate");
     store.run_for(MOMENT);
+
     store.raise_fences("c");
     store.release();
     store.run_for(MOMENT);
@@ -271,10 +314,13 @@ fn part_d_failed_validation_is_rolled_back_and_retried() {
 /// 4 shards.
 fn with_validating_writer() -> (Store, Handle) {
     let mut store = Store::new(Isolation::Serializable);
-    let writer = store.begin("c z", "x y");
+    let writer = store.begin(reading("c z").appending("x y"));
     (store, writer)
 }
 
+/// A transaction gives up at every possible step, including those of its validation. `give_up` checks that
+/// the outcome is `Unknown` if it has an open proposal to commit, and that it is otherwise `Aborted`, with no
+/// locks left.
 #[test]
 fn part_d_timeout_during_validation_is_an_abort() {
     let after_a_wound = || {
@@ -289,9 +335,10 @@ fn part_d_timeout_during_validation_is_an_abort() {
     };
     let with_nothing_to_validate = || {
         let mut store = Store::new(Isolation::Serializable);
-        let writer = store.begin("", "x y");
+        let writer = store.begin(appending("x y"));
         (store, writer)
     };
+
     for start in [with_validating_writer, after_a_wound, after_a_failed_validation, with_nothing_to_validate]
     {
         at_every_step(start, |store, writer| {
@@ -302,7 +349,7 @@ fn part_d_timeout_during_validation_is_an_abort() {
 
     at_every_step(with_watcher, |store, watcher| {
         store.give_up(watcher);
-        let values = store.commit("x y", "");
+        let values = store.commit(reading("x y"));
         let expected = if store.has_committed(watcher) { "x=[c2] y=[c2]" } else { "x=[c1] y=[]" };
         store.expect(
             "a transaction from begin_at that gives up leaves all writes or none",
@@ -312,8 +359,12 @@ fn part_d_timeout_during_validation_is_an_abort() {
     });
 }
 
+/// Runs storms with validation, but without moves or garbage collection. Each storm checks that a transaction
+/// has one decision (invariant 3), that the history is strictly serializable (4), and that all transactions
+/// finish once the faults stop (5).
 #[test]
 fn part_d_history_is_strictly_serializable_in_any_storm() {
+    // The runs must include a validation that finds a write, and a wound.
     Campaign::new(this_test!())
         .seeds(400)
         .reaching(&[goal::INVALID_READ, goal::WOUNDED])

@@ -1,8 +1,26 @@
 //! Part E: moving shards between groups while transactions run.
+//!
+//! `shard_with` takes the versions as `(key, commit_ts, value)`, where `None` is a tombstone, and then the
+//! locks as `(key, start_ts)`. `rows` prints a version as `x@10=red`. `slot` takes the epoch, the state and
+//! the data, and a command of a move is paired with its epoch.
+//!
+//! In a `Store`, every transaction has a client of its own, and the clients are named `c1`, `c2`, … in the
+//! order in which they start. `appending("x y")` is a transaction that reads the lists `x` and `y` and
+//! appends its client's name to them, so `x=[c1 c2]` lists the writers of `x`. `begin` starts a transaction,
+//! and `commit` also runs it to its end and returns what it has read. The keys `x`, `y`, `z` and `c` are in 4
+//! different shards.
+//!
+//! `at_every_step` repeats a scenario with the task interrupted after 0, 1, 2, … messages. `check_history`
+//! checks invariant 4, and that the appends of exactly the committed transactions have taken effect, once
+//! each. `await_balance` waits until all moves have finished, and checks that only a shard's owner has a copy
+//! of it. The harness checks the invariants 1 and 2 after every command of a mover.
 
 mod harness;
 
-use harness::{Handle, LAYOUT, MOMENT, Store, at_every_step, contents, holder, keys, shard_with, writes};
+use harness::{
+    Handle, LAYOUT, MOMENT, Store, appending, at_every_step, contents, holder, keys, reading, shard_with,
+    writes,
+};
 use shards::balance::plan;
 use shards::message::DirectoryCommand::{BeginMove, Join, Leave};
 use shards::message::{Command, Cursor, Decision, Lock, MoveCommand, Page, Response, ShardCommand};
@@ -17,6 +35,11 @@ use simnet::{Campaign, StateMachine, this_test};
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A page size with which every page has one row.
+const ONE_ROW: u32 = 1;
+/// A page size with which one page has the whole shard.
+const WHOLE_SHARD: u32 = u32::MAX;
 
 /// Returns a shard in which every field has something to lose.
 fn full_shard() -> Shard {
@@ -50,7 +73,7 @@ fn slot(epoch: u64, state: State, shard: Shard) -> Slot {
 
 /// Returns the pages of [`full_shard`], with one row each.
 fn pages() -> Vec<Page> {
-    pages_of(&full_shard(), 1)
+    pages_of(&full_shard(), ONE_ROW)
 }
 
 fn pages_of(shard: &Shard, max_bytes: u32) -> Vec<Page> {
@@ -138,8 +161,11 @@ fn part_e_deleted_shard_keeps_its_epoch() {
     check_step(rule, &mut source, (3, MoveCommand::Freeze), Response::Deleted, &deleted);
 }
 
+/// A group without the shard receives its pages in epoch 1. Before each page that it needs, all other pages
+/// arrive.
 #[test]
 fn part_e_shard_is_served_after_its_last_page() {
+    let epoch = 1;
     let pages = pages();
     let mut destination = Slot::default();
     for (index, needed) in pages.iter().enumerate() {
@@ -147,55 +173,67 @@ fn part_e_shard_is_served_after_its_last_page() {
             let rule = format!(
                 "while page {index} is needed, page {other} is ignored and the needed one is requested"
             );
-            expect(&rule, Response::NextPage(needed.from.clone()), destination.migrate(1, install(page)));
+            expect(&rule, Response::NextPage(needed.from.clone()), destination.migrate(epoch, install(page)));
             expect(&rule, &State::Installing(needed.from.clone()), &destination.state);
         }
         let expected = needed.next.clone().map_or(Response::Ok, Response::NextPage);
         let rule = format!("page {index} of {} is installed in its turn", pages.len());
-        expect(rule, expected, destination.migrate(1, install(needed)));
+        expect(rule, expected, destination.migrate(epoch, install(needed)));
     }
     let rule = "after the last page, the destination serves an exact copy of the shard";
-    expect(rule, describe(&slot(1, State::Serving, full_shard())), describe(&destination));
+    expect(rule, describe(&slot(epoch, State::Serving, full_shard())), describe(&destination));
 
+    // A later move replaces whatever the slot had, with pages of any size.
+    let old_epoch = 2;
+    let new_epoch = 7;
     let mut empty_shard = Shard::default();
     empty_shard.fence = 9;
     empty_shard.safe_point = 7;
     for shard in [full_shard(), empty_shard] {
-        for max_bytes in [1, 70, 150, u32::MAX] {
+        for max_bytes in [ONE_ROW, 70, 150, WHOLE_SHARD] {
             // The group has taken no part in the moves with the epochs 3 to 6.
-            for mut destination in slots_in_every_state(2) {
+            for mut destination in slots_in_every_state(old_epoch) {
                 let rule = format!(
                     "pages of {max_bytes} bytes in epoch 7 replace a slot that was {} with an exact copy",
                     describe(&destination)
                 );
                 for page in pages_of(&shard, max_bytes) {
                     let expected = page.next.clone().map_or(Response::Ok, Response::NextPage);
-                    expect(&rule, expected, destination.migrate(7, install(&page)));
+                    expect(&rule, expected, destination.migrate(new_epoch, install(&page)));
                 }
-                expect(&rule, describe(&slot(7, State::Serving, shard.clone())), describe(&destination));
+                expect(
+                    &rule,
+                    describe(&slot(new_epoch, State::Serving, shard.clone())),
+                    describe(&destination),
+                );
             }
         }
     }
 
-    let empty = slot(7, State::Installing(Cursor::Start), Shard::default());
-    for mut destination in slots_in_every_state(2) {
+    // The second page of that move arrives before the first.
+    let empty = slot(new_epoch, State::Installing(Cursor::Start), Shard::default());
+    for mut destination in slots_in_every_state(old_epoch) {
         let rule = "any page with a higher epoch begins a new installation, which needs the first page";
         check_step(
             rule,
             &mut destination,
-            (7, install(&pages[1])),
+            (new_epoch, install(&pages[1])),
             Response::NextPage(Cursor::Start),
             &empty,
         );
     }
 }
 
+/// The destination has installed the shard, and its data has changed since. Then each page of the same move
+/// arrives again.
 #[test]
 fn part_e_duplicate_page_does_not_undo_later_writes() {
-    let serving = slot(1, State::Serving, shard_with(&[("x", 10, Some("red")), ("y", 25, Some("new"))], &[]));
-    for page in pages().iter().chain([&full_shard().page(Cursor::Start, u32::MAX)]) {
+    let epoch = 1;
+    let serving =
+        slot(epoch, State::Serving, shard_with(&[("x", 10, Some("red")), ("y", 25, Some("new"))], &[]));
+    for page in pages().iter().chain([&full_shard().page(Cursor::Start, WHOLE_SHARD)]) {
         let rule = "a page that arrives after the installation is acknowledged and ignored";
-        check_step(rule, &mut serving.clone(), (1, install(page)), Response::Ok, &serving);
+        check_step(rule, &mut serving.clone(), (epoch, install(page)), Response::Ok, &serving);
     }
 
     let mut fenced = serving.clone();
@@ -203,13 +241,13 @@ fn part_e_duplicate_page_does_not_undo_later_writes() {
     fenced.shard.safe_point = 30;
     for page in pages() {
         let rule = "a page that arrives after the installation does not lower the fence or the safe point";
-        check_step(rule, &mut fenced.clone(), (1, install(&page)), Response::Ok, &fenced);
+        check_step(rule, &mut fenced.clone(), (epoch, install(&page)), Response::Ok, &fenced);
     }
 }
 
 #[test]
 fn part_e_commands_of_earlier_moves_change_nothing() {
-    let whole_shard = full_shard().page(Cursor::Start, u32::MAX);
+    let whole_shard = full_shard().page(Cursor::Start, WHOLE_SHARD);
     let mut commands = vec![MoveCommand::Freeze, MoveCommand::Delete, install(&whole_shard)];
     commands.extend(pages().iter().map(install));
     for current in slots_in_every_state(4) {
@@ -235,13 +273,13 @@ fn part_e_commands_of_earlier_moves_change_nothing() {
 
 /// Returns a store in which `x` and `y` have been written 4 times, `g2` has left, and a mover has started.
 fn with_mover() -> (Store, Handle) {
-    with_mover_and_page_bytes(1)
+    with_mover_and_page_bytes(ONE_ROW)
 }
 
 fn with_mover_and_page_bytes(page_bytes: u32) -> (Store, Handle) {
     let mut store = Store::new(Isolation::Serializable);
     for _ in 0..4 {
-        store.commit("", "x y");
+        store.commit(appending("x y"));
     }
     store.run_for(MOMENT);
     store.administer(Leave(GroupId(2)));
@@ -262,23 +300,30 @@ fn await_balance(store: &mut Store) {
     }
 }
 
+/// One mover keeps the placement balanced while groups join and leave, and a transaction commits after each
+/// change.
 #[test]
 fn part_e_mover_follows_joins_and_leaves() {
-    let (mut store, mover) = with_mover_and_page_bytes(70);
+    let page_bytes = 70;
+    let (mut store, mover) = with_mover_and_page_bytes(page_bytes);
     await_balance(&mut store);
+
     for change in [Join(GroupId(3)), Leave(GroupId(3)), Join(GroupId(4)), Leave(GroupId(1))] {
         store.run_for(POLL_INTERVAL / 2);
         store.case = format!("after {change:?}");
         store.administer(change);
         await_balance(&mut store);
-        store.commit("", "x y");
+        store.commit(appending("x y"));
     }
+
     store.check_history("x y");
+
     for packet in &store.sent {
         if let Command::Move(_, _, MoveCommand::Fetch { max_bytes, .. }) = packet.command {
             store.expect("each Fetch asks for the mover's page_bytes", store.config.page_bytes, max_bytes);
         }
     }
+
     // Every command of the mover arrives once more, after the shards have moved away, back, and away again.
     store.run_for(MOMENT);
     let before = store.groups.clone();
@@ -294,13 +339,16 @@ fn part_e_mover_follows_joins_and_leaves() {
     }
 }
 
+/// A mover is idle for 10 poll intervals, and then a group joins or leaves. This happens 3 times.
 #[test]
 fn part_e_mover_makes_only_the_planned_moves() {
+    // A shard's epoch counts its moves.
     let count_moves =
         |store: &Store| store.placement().shards.iter().map(|at| at.epoch as usize).sum::<usize>();
     let mut store = Store::new(Isolation::Serializable);
     store.spawn(|client| client.start_mover(POLL_INTERVAL));
     let mut planned = 0;
+
     for change in [Join(GroupId(3)), Leave(GroupId(1)), Leave(GroupId(3))] {
         store.run_for(POLL_INTERVAL / 3);
         let already_sent = store.sent.len();
@@ -320,6 +368,8 @@ fn part_e_mover_makes_only_the_planned_moves() {
     }
 }
 
+/// A mover has begun to move the shards of `g2` to `g1`. At every possible step the directory changes, and
+/// the placement must still end up balanced, with every write preserved.
 #[test]
 fn part_e_mover_follows_the_directory() {
     // The mover under test plans to move s1 and s3 to g1. Its rival's proposals win for the shards that are not
@@ -370,13 +420,15 @@ fn part_e_mover_follows_the_directory() {
     });
 }
 
+/// The first mover stops at every possible step, and a second one must finish its moves.
 #[test]
 fn part_e_another_mover_finishes_the_move() {
     at_every_step(with_mover, |store, first| {
         store.pause(first);
         let second = store.spawn(|client| client.start_mover(POLL_INTERVAL));
         await_balance(store);
-        store.commit("", "x y");
+        store.commit(appending("x y"));
+
         // The first mover was only slow. It must notice that its move is over, and then serve the next
         // change.
         store.pause(second);
@@ -405,13 +457,16 @@ fn part_e_another_mover_finishes_the_move() {
     }
 }
 
+/// All shards move while a transaction is interrupted, and take its locks and its decision with them. The
+/// transaction then continues, or its client has crashed and the final reader resolves its locks.
 #[test]
 fn part_e_transaction_survives_a_move() {
     let start = || {
         let mut store = Store::new(Isolation::Serializable);
-        let transaction = store.begin("c", "x y z");
+        let transaction = store.begin(reading("c").appending("x y z"));
         (store, transaction)
     };
+
     for crashes in [false, true] {
         at_every_step(start, |store, transaction| {
             store.pause(transaction);
@@ -421,6 +476,7 @@ fn part_e_transaction_survives_a_move() {
             }
             store.spawn(|client| client.start_mover(POLL_INTERVAL));
             await_balance(store);
+
             if !crashes {
                 store.resume(transaction);
                 store.await_commit(transaction);
@@ -430,10 +486,13 @@ fn part_e_transaction_survives_a_move() {
     }
 }
 
+/// A move cannot finish, because its source is down. A transaction on `y` and `z`, which are both at the
+/// destination, must commit anyway.
 #[test]
 fn part_e_other_shards_keep_serving() {
     let mut store = Store::new(Isolation::Serializable);
-    store.commit("", "x y z");
+    store.commit(appending("x y z"));
+
     // The shard of z arrives at g1, and then its source g2 fails before it can delete its copy.
     store.administer(BeginMove(Move { shard: LAYOUT.shard_of(b"z"), epoch: 1, to: GroupId(1) }));
     store.run_for(MOMENT);
@@ -441,22 +500,28 @@ fn part_e_other_shards_keep_serving() {
     store.spawn(|client| client.start_mover(POLL_INTERVAL));
     store.run_for(MOMENT);
     store.hold(|packet| packet.group == GroupId(2));
-    let transaction = store.begin("", "y z");
+
+    let transaction = store.begin(appending("y z"));
     let outcome = store.finish(transaction);
     store.expect(
         "the destination serves its old and new shards while the source is down",
         Outcome::Committed,
         outcome,
     );
+
     store.release();
     await_balance(&mut store);
     store.check_history("x y z");
-    let is_clean = store.groups.values().all(|machine| rules::has_no_garbage(machine, false));
+    let is_collected = false;
+    let is_clean = store.groups.values().all(|machine| rules::has_no_garbage(machine, is_collected));
     store.expect("the source's copy is deleted once the source is back", true, is_clean);
 }
 
+/// Runs storms in which groups join and leave, without garbage collection. Each storm checks all six
+/// invariants, above all that at most one group serves a shard (1) and that no shard is lost (2).
 #[test]
 fn part_e_shards_move_in_any_storm() {
+    // The runs must include a lock that moves with its shard, and two movers that work on the same move.
     Campaign::new(this_test!())
         .seeds(400)
         .reaching(&[goal::MOVED_LOCK, goal::RIVAL_MOVERS])

@@ -1,9 +1,23 @@
 //! Part F: garbage collection.
+//!
+//! `shard_with` takes the versions as `(key, commit_ts, value)`, where `None` is a tombstone, and then the
+//! locks as `(key, start_ts)`. `rows` prints a version as `x@10=red`.
+//!
+//! In a `Store`, every transaction has a client of its own, and the clients are named `c1`, `c2`, … in the
+//! order in which they start. `appending("x y")` is a transaction that reads the lists `x` and `y` and
+//! appends its client's name to them, so `x=[c1 c2]` lists the writers of `x`. `begin` starts a transaction,
+//! and `commit` also runs it to its end and returns what it has read. The keys `x`, `y`, `z` and `c` are in 4
+//! different shards.
+//!
+//! `at_every_step` repeats a scenario with the task interrupted after 0, 1, 2, … messages. `check_history`
+//! checks invariant 4, and that the appends of exactly the committed transactions have taken effect, once
+//! each.
 
 mod harness;
 
 use harness::{
-    Handle, MOMENT, Packet, Store, at_every_step, contents, holder, keys, rows, shard_with, version,
+    Handle, MOMENT, Packet, Store, appending, at_every_step, contents, holder, keys, reading, rows,
+    shard_with, version,
 };
 use shards::Key;
 use shards::message::{Command, Decision, DirectoryCommand, Response, ShardCommand};
@@ -37,9 +51,13 @@ fn collect(shard: &mut Shard, safe_point: u64) -> usize {
     )
 }
 
+/// A shard whose oldest lock is from 20 gets a series of `Fence` commands, including a duplicate and delayed
+/// ones.
 #[test]
 fn part_f_fence_rises_and_reports_old_locks() {
     let locked = Response::Locked(holder(20));
+
+    // The command's safe point, the expected response, and the shard's fence afterward.
     let cases = [
         (20, Response::Ok, 20),
         (25, locked.clone(), 25),
@@ -49,6 +67,7 @@ fn part_f_fence_rises_and_reports_old_locks() {
     ];
     let mut shard = shard_with(&[("z", 2, Some("old")), ("z", 4, None)], &[("x", 30), ("y", 20)]);
     shard.decisions.insert(3, Decision::Commit(4));
+
     for (safe_point, response, fence) in cases {
         let rule =
             format!("Fence at {safe_point} reports a lock only if it is older, among {}", rows(&shard));
@@ -122,8 +141,14 @@ fn part_f_collect_keeps_what_can_still_be_read() {
     }
 }
 
-/// Returns a shard with `overwrites` obsolete versions of the key `a`, and with `decisions` decisions.
-fn with_garbage(overwrites: usize, decisions: usize) -> Shard {
+/// The numbers of obsolete versions and of decisions in a shard.
+struct Garbage {
+    overwrites: usize,
+    decisions: usize,
+}
+
+/// Returns a shard with this garbage. All versions are of the key `a`, which also has a current one.
+fn with_garbage(Garbage { overwrites, decisions }: Garbage) -> Shard {
     let mut shard = Shard::default();
     for ts in 1..=overwrites as u64 + 1 {
         shard.versions.insert("a".into(), version(ts, Some("old")));
@@ -132,22 +157,26 @@ fn with_garbage(overwrites: usize, decisions: usize) -> Shard {
     shard
 }
 
+/// Each shard has more garbage than fits into one batch, and all of it is below the safe point. Only the
+/// current version of `a` may remain.
 #[test]
 fn part_f_collect_does_bounded_work() {
+    let safe_point = 1_000_000;
     let many = 3 * COLLECT_BATCH + 1;
-    let mut tombstones = with_garbage(0, 0);
+    let mut tombstones = with_garbage(Garbage { overwrites: 0, decisions: 0 });
     for commit_ts in 1..=many as u64 {
         tombstones.versions.insert(format!("k{commit_ts}").as_str().into(), version(commit_ts, None));
     }
+
     for mut shard in [
-        with_garbage(many, 0),
-        with_garbage(0, many),
-        with_garbage(many, 5),
-        with_garbage(5, many),
-        with_garbage(COLLECT_BATCH, COLLECT_BATCH + 1),
+        with_garbage(Garbage { overwrites: many, decisions: 0 }),
+        with_garbage(Garbage { overwrites: 0, decisions: many }),
+        with_garbage(Garbage { overwrites: many, decisions: 5 }),
+        with_garbage(Garbage { overwrites: 5, decisions: many }),
+        with_garbage(Garbage { overwrites: COLLECT_BATCH, decisions: COLLECT_BATCH + 1 }),
         tombstones,
     ] {
-        let discarded = collect(&mut shard, 1_000_000);
+        let discarded = collect(&mut shard, safe_point);
         let expected = format!("at most {COLLECT_BATCH} rows of one kind");
         expect_that("one Collect does bounded work", &expected, discarded <= COLLECT_BATCH, discarded);
         let left = format!("{} version, {} decisions", shard.versions.iter().count(), shard.decisions.len());
@@ -156,11 +185,16 @@ fn part_f_collect_does_bounded_work() {
 }
 
 /// A group executes other commands between two batches, and the collector may crash there.
+/// After each of 5 batches, the test therefore requests every decision, and reads every key at and above the
+/// safe point.
 #[test]
 fn part_f_shard_is_consistent_between_batches() {
     const SAFE_POINT: u64 = 2 * COLLECT_BATCH as u64 + 500;
     const KEYS: u64 = 97;
     let key = |number: u64| Key::from(format!("k{}", number % KEYS).as_str());
+
+    // Every timestamp but the safe point gets a version and a decision. The versions are spread over the
+    // keys, and every third one is a tombstone.
     let mut shard = Shard::default();
     for ts in (1..SAFE_POINT).chain(SAFE_POINT + 1..SAFE_POINT + 50) {
         let value = ts.to_string();
@@ -195,14 +229,19 @@ fn part_f_shard_is_consistent_between_batches() {
     }
 }
 
+/// Returns whether every shard has one version of each key, and no locks or decisions (invariant 6).
+fn is_collected(store: &Store) -> bool {
+    let has_collector = true;
+    store.groups.values().all(|machine| rules::has_no_garbage(machine, has_collector))
+}
+
 fn start_collector(store: &mut Store) -> Handle {
     store.spawn(|client| client.start_collector(INTERVAL))
 }
 
 #[track_caller]
 fn await_no_garbage(store: &mut Store) {
-    let is_clean = |store: &Store| store.groups.values().all(|machine| rules::has_no_garbage(machine, true));
-    store.run_until("a collector leaves one version per key, and no locks or decisions", is_clean);
+    store.run_until("a collector leaves one version per key, and no locks or decisions", is_collected);
 }
 
 /// Gives every shard more decisions to discard than one `Collect` may, and returns their total number.
@@ -219,24 +258,29 @@ fn count_decisions(store: &Store) -> usize {
     store.slots().map(|(_, _, slot)| slot.shard.decisions.len()).sum()
 }
 
+/// A collector starts in a store that needs several batches per shard. It must finish that round without
+/// pausing, collect later garbage too, and run at most one round per interval.
 #[test]
 fn part_f_collector_runs_round_after_round() {
     let mut store = Store::new(Isolation::Serializable);
     let decisions = add_old_decisions(&mut store);
+
     start_collector(&mut store);
     store.run_until("a collector begins to discard garbage", |store| count_decisions(store) < decisions);
     store.run_for(INTERVAL / 2);
     store.expect("one round repeats Collect until no decision is left", 0, count_decisions(&store));
 
+    // Two transactions leave an obsolete version in every shard.
     for _ in 0..3 {
-        store.commit("", "c x y z");
-        store.commit("", "c x y z");
+        store.commit(appending("c x y z"));
+        store.commit(appending("c x y z"));
         store.run_for(INTERVAL * 4);
-        let is_clean = store.groups.values().all(|machine| rules::has_no_garbage(machine, true));
+        let is_clean = is_collected(&store);
         store.expect("after 4 intervals, each key has one version, and no decision is left", true, is_clean);
     }
     store.check_history("c x y z");
 
+    // Each round has a safe point of its own.
     let already_sent = store.sent.len();
     store.run_for(INTERVAL * 10);
     let mut safe_points = BTreeSet::new();
@@ -251,6 +295,8 @@ fn part_f_collector_runs_round_after_round() {
     }
 }
 
+/// A writer and a reader begin at various times in the collector's cycle, and take 99% of its interval. The
+/// writer must commit, and the reader must still find the version of `y` in its snapshot.
 #[test]
 fn part_f_collector_spares_recent_transactions() {
     // In the first case, the transaction begins before the collector starts.
@@ -258,7 +304,7 @@ fn part_f_collector_spares_recent_transactions() {
         let mut store = Store::new(Isolation::Serializable);
         store.case = format!("the transaction begins {quarters} quarters of an interval after the collector");
         store.config.request_timeout = INTERVAL;
-        store.commit("", "x y");
+        store.commit(appending("x y"));
         if quarters > 0 {
             start_collector(&mut store);
             store.run_for(INTERVAL * quarters / 4);
@@ -268,16 +314,19 @@ fn part_f_collector_spares_recent_transactions() {
             start_collector(&mut store);
         }
         let reader = store.begin_reading("");
-        store.commit("", "y");
+        store.commit(appending("y"));
 
+        // The writer waits for 49% of the interval before it prewrites, and holds its locks for another 50%.
         store.run_for(INTERVAL * 49 / 100);
         store.hold(Packet::proposes_commit);
         store.write(transaction, &[("c", Some("new")), ("z", Some("new"))]);
         store.run_for(INTERVAL / 2);
         store.release();
         store.settle();
+
         let rule = "a collector does not affect an attempt that takes 99% of its interval";
         store.expect(rule, &Some(Outcome::Committed), &store.task(transaction).outcome);
+
         store.read_more(reader, "y");
         store.expect(rule, "y=[c1]", &store.values(reader));
     }
@@ -290,15 +339,18 @@ fn part_f_no_shard_is_collected_until_all_are_fenced() {
     for late in ["c", "x", "y", "z"] {
         let start = || {
             let mut store = Store::new(Isolation::Serializable);
-            let writer = store.begin("", "x y z");
+            let writer = store.begin(appending("x y z"));
             (store, writer)
         };
+
+        // The writer crashes at every possible step, and one shard's `Fence` is delayed for several rounds.
         at_every_step(start, |store, writer| {
             store.case += &format!("The Fence for the shard of {late} is delayed.");
             store.pause(writer);
             store.hold(move |packet| packet.is("Fence", late));
             start_collector(store);
             store.run_for(INTERVAL * 4);
+
             store.release();
             await_no_garbage(store);
             store.check_history("x y z");
@@ -320,25 +372,30 @@ fn part_f_no_shard_is_collected_until_all_are_fenced() {
     }
 }
 
+/// `c2` has read `x` when `c3` overwrites `x` and `y`, and a collector discards the old versions. The next
+/// read of `c2` gets `TooOld`, so it must read both keys from a new snapshot.
 #[test]
 fn part_f_fenced_transaction_retries() {
     let mut store = Store::new(Isolation::Serializable);
-    store.commit("", "x y");
+    store.commit(appending("x y"));
     let reader = store.spawn(|client| client.begin(keys("x"), Vec::new()));
     store.run_for(MOMENT);
-    store.commit("", "x y");
+    store.commit(appending("x y"));
     start_collector(&mut store);
     await_no_garbage(&mut store);
+
     store.with(reader, |client, task| client.read(task, keys("y")));
     store.run_for(MOMENT);
     let rule = "a transaction whose snapshot has been collected reads a new one";
     store.expect(rule, "x=[c1 c3] y=[c1 c3]", &store.values(reader));
 
+    // A writer is interrupted for several rounds. It must commit, unless its decision has been discarded.
     let start = || {
         let mut store = Store::new(Isolation::Serializable);
-        let writer = store.begin("c", "x y z");
+        let writer = store.begin(reading("c").appending("x y z"));
         (store, writer)
     };
+
     at_every_step(start, |store, writer| {
         store.case += "Then a collector runs for several rounds.";
         store.pause(writer);
@@ -360,16 +417,20 @@ fn part_f_fenced_transaction_retries() {
     });
 }
 
+/// `c1` has committed, but the responses with its decision are delayed until a collector has discarded that
+/// decision. A retransmission of its proposal gets `Forgotten`.
 #[test]
 fn part_f_forgotten_is_not_aborted() {
     let mut store = Store::new(Isolation::Serializable);
-    let writer = store.begin("", "x y");
+    let writer = store.begin(appending("x y"));
     store.hold(|packet| packet.proposes_commit() && matches!(packet.response, Some(Response::Decided(_))));
     store.run_for(MOMENT);
+
     start_collector(&mut store);
     await_no_garbage(&mut store);
     store.run_for(MOMENT);
     store.release();
+
     let outcome = store.finish(writer);
     store.expect(
         "a transaction whose decision has been discarded may have committed",
@@ -379,8 +440,11 @@ fn part_f_forgotten_is_not_aborted() {
     store.check_history("x y");
 }
 
+/// Runs storms with transactions, moves and garbage collection together. Each storm checks all six
+/// invariants.
 #[test]
 fn part_f_all_invariants_hold_in_any_storm() {
+    // The runs must include these faults, and reach these coverage goals of `src/rules.rs`.
     Campaign::new(this_test!())
         .seeds(400)
         .reaching(&[goal::FENCED, goal::MOVED_LOCK, goal::RIVAL_MOVERS, goal::WOUNDED, goal::UNKNOWN])

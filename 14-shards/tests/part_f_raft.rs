@@ -5,6 +5,9 @@ use shards::rules::goal;
 use simnet::{Campaign, this_test};
 use std::time::Duration;
 
+/// Runs storms with transactions, moves and garbage collection, in which every group is a Raft cluster. Each
+/// storm checks the handout's invariants. `keep` is the number of committed entries that Raft's compaction
+/// keeps.
 #[test]
 fn part_f_everything_holds_on_raft() {
     Campaign::new(this_test!())
@@ -18,6 +21,7 @@ fn part_f_everything_holds_on_raft() {
                 raft.keep = if trial.seed.is_multiple_of(2) { 5 } else { raft.keep };
                 raft.election = Duration::from_millis(100).into();
                 roles.raft = Some(raft);
+
                 // A command takes several times as long as with a single process.
                 for time in [
                     &mut roles.request_timeout,

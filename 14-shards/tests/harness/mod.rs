@@ -125,6 +125,30 @@ impl Packet {
     }
 }
 
+/// The keys of a transaction, separated by spaces. It reads all of them, and appends its name to `appends`.
+#[derive(Clone, Copy)]
+pub struct Accesses<'a> {
+    reads: &'a str,
+    appends: &'a str,
+}
+
+/// Describes a transaction that only reads the keys `reads`.
+pub fn reading(reads: &str) -> Accesses<'_> {
+    Accesses { reads, appends: "" }
+}
+
+/// Describes a transaction that reads the keys `appends`, and appends its name to them.
+pub fn appending(appends: &str) -> Accesses<'_> {
+    Accesses { reads: "", appends }
+}
+
+impl<'a> Accesses<'a> {
+    /// Sets the keys to which the transaction appends its name.
+    pub fn appending(self, appends: &'a str) -> Self {
+        Accesses { appends, ..self }
+    }
+}
+
 /// What the test knows about a task.
 #[derive(Clone, Debug, Default)]
 pub struct Task {
@@ -207,7 +231,7 @@ impl Store {
 
     /// Begins, on a new client, a transaction that reads the keys in `reads` and in `appends`, and appends
     /// its name to the latter. The name is `c1` for the first client, and so on.
-    pub fn begin(&mut self, reads: &str, appends: &str) -> Handle {
+    pub fn begin(&mut self, Accesses { reads, appends }: Accesses<'_>) -> Handle {
         let handle = self.spawn(|client| client.begin([keys(reads), keys(appends)].concat(), Vec::new()));
         let name = format!("c{}", handle.0 + 1);
         self.tasks.entry(handle).or_default().appends = Some((name.clone(), keys(appends)));
@@ -398,7 +422,7 @@ impl Store {
     pub fn overtake(&mut self, (client, _): Handle, key: &str) {
         self.hold(move |packet| packet.client == client && packet.command.name() == "Prewrite");
         self.settle();
-        self.commit("", key);
+        self.commit(appending(key));
         self.settle();
         self.release();
         self.case += &format!("{key} was written after the first attempt of c{} had read it. ", client + 1);
@@ -406,8 +430,8 @@ impl Store {
 
     /// Commits a transaction like that of [`begin`](Self::begin), and returns what it has read.
     #[track_caller]
-    pub fn commit(&mut self, reads: &str, appends: &str) -> String {
-        let handle = self.begin(reads, appends);
+    pub fn commit(&mut self, accesses: Accesses<'_>) -> String {
+        let handle = self.begin(accesses);
         self.await_commit(handle);
         self.values(handle)
     }
@@ -423,7 +447,7 @@ impl Store {
     /// level. No other transaction may be running.
     #[track_caller]
     pub fn check_history(&mut self, keys: &str) {
-        let reader = self.begin(keys, "");
+        let reader = self.begin(reading(keys));
         self.await_commit(reader);
         if let Judgement::Broken(violation) = rules::judge(&self.history, self.config.isolation) {
             self.fail(&violation.rule, &violation.expected, violation.got.trim_end());

@@ -1,6 +1,6 @@
 //! The provided parts of the client: watches, limits, routing and batching.
 
-use crate::harness::{Handle, LAYOUT, MOMENT, Store, keys, writes};
+use crate::harness::{Handle, LAYOUT, MOMENT, Store, appending, keys, reading, writes};
 use shards::client::Client;
 use shards::limits::{MAX_KEY_BYTES, MAX_KEYS, MAX_READ_BYTES, MAX_VALUE_BYTES};
 use shards::message::{Command, DirectoryCommand, MoveCommand, Response, Timestamp, Writes};
@@ -46,9 +46,9 @@ fn watch_fails_only_if_the_watched_key_was_written() {
         [false, true].into_iter().flat_map(|fast| ["x", "y", "z"].map(|key| (fast, key)))
     {
         let mut store = store();
-        store.commit("", "x y z");
+        store.commit(appending("x y z"));
         let (client, since) = timestamp(&mut store);
-        store.commit("", changed);
+        store.commit(appending(changed));
         let watches = vec![("x".into(), since)];
         let writes = writes(&[("y", Some("new"))]);
         let handle = store.spawn_on(client, |client| match is_fast {
@@ -58,14 +58,18 @@ fn watch_fails_only_if_the_watched_key_was_written() {
         let expected =
             if changed == "x" { (Outcome::WatchFailed, "y=[c1]") } else { (Outcome::Committed, "y=[new]") };
         let outcome = drive(&mut store, handle, &writes);
-        assert_eq!((outcome, &*store.commit("y", "")), expected, "{changed} changed, begin_at: {is_fast}");
+        assert_eq!(
+            (outcome, &*store.commit(reading("y"))),
+            expected,
+            "{changed} changed, begin_at: {is_fast}"
+        );
     }
 }
 
 #[test]
 fn watch_notices_a_deletion_whose_tombstone_was_collected() {
     let mut store = store();
-    store.commit("", "x y");
+    store.commit(appending("x y"));
     let (_, since) = timestamp(&mut store);
     write(&mut store, &writes(&[("x", None)]));
     store.spawn(|client| client.start_collector(MOMENT / 2));
@@ -133,11 +137,11 @@ fn waiting_transactions_share_one_timestamp_request() {
 fn first_client_bootstraps_the_groups_and_later_ones_adopt_its_layout() {
     let mut store = store();
     store.groups.clear();
-    store.commit("", "x");
+    store.commit(appending("x"));
     store.config.layout = Layout { shards: 7, groups: 3 };
-    assert_eq!(store.commit("x", "y"), "x=[c1] y=[]");
+    assert_eq!(store.commit(reading("x").appending("y")), "x=[c1] y=[]");
     store.config.layout = LAYOUT;
-    assert_eq!(store.commit("x y", ""), "x=[c1] y=[c2]");
+    assert_eq!(store.commit(reading("x y")), "x=[c1] y=[c2]");
 }
 
 #[test]
@@ -204,7 +208,7 @@ fn client_becomes_idle_after_a_transaction_times_out() {
     let mut store = store();
     store.config.transaction_timeout = Duration::from_secs(2);
     store.hold(|packet| packet.group == GroupId(2) && packet.command.name() != "Read");
-    let handle = store.begin("", "x y");
+    let handle = store.begin(appending("x y"));
     assert_eq!(store.finish(handle), Outcome::Aborted);
     store.run_for(Duration::from_secs(5));
     assert_eq!(

@@ -1,6 +1,6 @@
 //! The provided parts of the state machine: membership, pages, snapshots and encodings.
 
-use crate::harness::{LAYOUT, MOMENT, Store, shard_with};
+use crate::harness::{LAYOUT, MOMENT, Store, appending, reading, shard_with};
 use shards::client::RequestId;
 use shards::directory::Directory;
 use shards::message::DirectoryCommand::{FinishMove, Join, Leave};
@@ -54,8 +54,8 @@ fn pages_of_any_size_contain_each_row_once() {
 #[test]
 fn snapshot_restores_every_state_of_a_transaction() {
     let mut store = Store::new(Isolation::Serializable);
-    store.commit("", "x y");
-    store.begin("", "x y");
+    store.commit(appending("x y"));
+    store.begin(appending("x y"));
     while store.deliver(1) {
         for machine in store.groups.values() {
             assert_eq!(Machine::restore(&machine.snapshot()).as_ref(), Ok(machine));
@@ -68,8 +68,8 @@ fn snapshot_restores_every_state_of_a_transaction() {
 fn every_message_survives_json() {
     let mut store = Store::new(Isolation::Serializable);
     store.groups.clear();
-    store.begin("x", "y z");
-    store.begin("y", "x z");
+    store.begin(reading("x").appending("y z"));
+    store.begin(reading("y").appending("x z"));
     store.spawn(|client| client.start_collector(MOMENT / 4));
     for change in [Leave(GroupId(1)), Join(GroupId(1))] {
         store.spawn(|client| client.administer(change));

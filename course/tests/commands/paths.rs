@@ -117,6 +117,27 @@ fn path_leaves_a_lab_whose_other_parts_come_in_a_later_step() {
 }
 
 #[test]
+fn simtest_outdates_only_the_labs_that_use_it() {
+    let class = Class::new();
+    let course = &class.course;
+    course.write("simnet/simtest/Cargo.toml", &course.read("simnet/Cargo.toml").replace("simnet", "simtest"));
+    course.write("simnet/simtest/src/lib.rs", "pub const VERSION: u8 = 1;\n");
+    course.replace("Cargo.toml", "simnet = {", "simtest = { path = \"simnet/simtest\" }\nsimnet = {");
+    course.replace("01-counter/Cargo.toml", "[dependencies]\n", "[dependencies]\nsimtest.workspace = true\n");
+    class.starter(&["--path", "tour"]).expect(0, &[]);
+    assert!(!class.path("simnet/simtest").exists());
+
+    let second_stage = class.starter(&["--stage", "2"]);
+    second_stage.expect(0, &["simnet/simtest/src/lib.rs"]);
+    assert!(!second_stage.stdout.contains("outdated"), "{}", second_stage.stdout);
+
+    course.write("simnet/simtest/src/lib.rs", "pub const VERSION: u8 = 2;\n");
+    let warning =
+        "are outdated:\n  lab 01: all parts, because the code of simnet/simtest has changed\nTo add";
+    class.starter(&["--update"]).expect(0, &[warning]);
+}
+
+#[test]
 fn starter_never_has_the_solution_to_an_open_assignment() {
     let class = Class::new();
     class.starter(&["--path", "tour", "--solved", "02"]).expect_usage_error(&["which is handed out solved"]);

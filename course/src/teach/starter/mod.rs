@@ -41,6 +41,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use strays::Untracked;
 
+/// The directory of the package `simtest`, which a starter has only if one of its labs depends on it.
+const SIMTEST_DIR: &str = "simnet/simtest";
+
 /// Arguments of `cargo course starter`.
 #[derive(clap::Args)]
 pub struct Args {
@@ -535,7 +538,7 @@ fn remove_unused_simtest(tree: &mut Tree) -> Result<()> {
     let dependency =
         root.get("workspace").and_then(|workspace| workspace.get("dependencies")?.get("simtest"));
     if dependency.is_none() {
-        tree.retain(|path, _| !path.starts_with("simnet/simtest/"));
+        tree.retain(|path, _| !Path::new(path).starts_with(SIMTEST_DIR));
     }
     Ok(())
 }

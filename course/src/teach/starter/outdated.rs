@@ -2,16 +2,18 @@
 //!
 //! It compares the starter that was handed out with the new one, by the hashes that `grade` stores with each result.
 
+use super::{SIMTEST_DIR, manifest};
 use crate::teach::grade::scores::standard;
 use crate::tree::{self, Tree};
 use crate::update::NewStarter;
 use crate::workspace::plan::Plan;
 use crate::workspace::solved::Solved;
 use anyhow::Result;
-use course_run::lab::{self, Lab};
+use course_run::lab::{self, Folder, Lab};
 use course_run::show;
 use course_run::workspace::Workspace;
 use simnet::lab::result::table;
+use std::path::Path;
 
 const REMEDIES: &str = "To add late work or manual points to such results, use the commit that graded them, or grade the whole class again.";
 
@@ -34,7 +36,7 @@ pub fn summary(workspace: &Workspace, plan: &Plan, new: &NewStarter) -> Result<S
         // Grading does not use these settings, which an older starter lacks. A damaged manifest counts as changed.
         let _ = super::rust_tools::enable_unit_tests(&mut old, lab, &lab.folder.name);
         for files in [&mut old, &mut current] {
-            let _ = super::manifest::remove_keys(files, &lab.file("Cargo.toml"), &["test"]);
+            let _ = manifest::remove_keys(files, &lab.file("Cargo.toml"), &["test"]);
         }
         if let Some(cause) = cause(workspace, &earlier, lab, &old, &current)? {
             causes.push((cause, lab.short()));
@@ -68,6 +70,9 @@ fn comparable_files(workspace: &Workspace, already_solved: &Solved, new: &NewSta
 fn cause(workspace: &Workspace, earlier: &Lab, lab: &Lab, old: &Tree, new: &Tree) -> Result<Option<String>> {
     let imports = lab::with_imports(workspace, std::slice::from_ref(&lab.folder))?;
     let mut packages = vec!["simnet"];
+    if uses_simtest(&imports, new)? {
+        packages.push(SIMTEST_DIR);
+    }
     packages
         .extend(imports.iter().filter(|folder| **folder != lab.folder).map(|folder| folder.name.as_str()));
     for package in packages {
@@ -88,9 +93,29 @@ fn cause(workspace: &Workspace, earlier: &Lab, lab: &Lab, old: &Tree, new: &Tree
     Ok(if changed.is_empty() { None } else { Some(format!("assignments with {}", changed.join(" or "))) })
 }
 
+/// Returns whether one of `labs` depends on simtest. `grade` hashes simtest only in that case.
+fn uses_simtest(labs: &[Folder], starter: &Tree) -> Result<bool> {
+    for folder in labs {
+        let file = format!("{}/Cargo.toml", folder.name);
+        let package = manifest::parse(tree::text(starter, &file)?, &file)?;
+        if lab::dependencies(&package).contains("simtest") {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Hashes the code in the directory `package`. simtest is a package of its own, although it is inside `simnet/`.
 fn package_hash(package: &str, lab: &Lab, starter: &Tree) -> String {
-    let prefix = format!("{package}/");
-    standard::dependencies_hash(lab, starter.iter().filter(|(path, _)| path.starts_with(&prefix)))
+    let files = starter.iter().filter(|(path, _)| package_of(path) == package);
+    standard::dependencies_hash(lab, files)
+}
+
+fn package_of(path: &str) -> &str {
+    if Path::new(path).starts_with(SIMTEST_DIR) {
+        return SIMTEST_DIR;
+    }
+    path.split('/').next().unwrap_or(path)
 }
 
 /// Hashes what determines the score of the part `id`, or with `None`, that of every part.

@@ -32,12 +32,7 @@ pub fn opening(workspace: &Workspace, lab: &Lab, reader: SolutionReader) -> Stri
 ///
 /// The text is empty until each graded part that is assigned to the student passes or is skipped.
 pub fn closing(workspace: &Workspace, route: Option<&Route>, lab: &Lab, reader: SolutionReader) -> String {
-    let mut assigned = own_parts::of(workspace, lab);
-    if let Some(route) = route
-        && route.assignments_in(lab).next().is_some()
-    {
-        assigned.sheet.parts.retain(|part| route.assigns(lab, part));
-    }
+    let assigned = own_parts::assigned(workspace, route, lab);
     let rest = skipped::remove_from(workspace, &assigned);
     let results = LabResults::read(workspace, lab).unwrap_or_default();
     let last_tests = rest.sheet.parts.last().into_iter().flat_map(|part| &part.tests);

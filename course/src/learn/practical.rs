@@ -3,14 +3,18 @@
 use crate::pages::section::Section;
 use crate::scoring::needs;
 use crate::scoring::results::LabResults;
+use crate::workspace::route::Route;
 use course_run::lab::{Lab, Part, Practical};
 use course_run::show;
 use course_run::workspace::Workspace;
 use simnet::lab::result::table;
 
-/// Formats the table of the practicals of `labs`. It is empty if none has one.
-pub fn table(workspace: &Workspace, labs: &[Lab]) -> String {
-    let practicals: Vec<Lab> = labs.iter().filter_map(Lab::only_practical).collect();
+/// Formats the table of the practicals of `labs`, except those that `route` leaves out. It is empty if none remains.
+pub fn table(workspace: &Workspace, route: Option<&Route>, labs: &[Lab]) -> String {
+    let mut practicals: Vec<Lab> = labs.iter().filter_map(Lab::only_practical).collect();
+    if let Some(route) = route {
+        practicals.retain(|lab| !route.leaves_out(lab, &lab.sheet.parts[0]));
+    }
     if practicals.is_empty() {
         return String::new();
     }

@@ -27,17 +27,26 @@ pub fn run(_args: &Args, workspace: &Workspace) -> Result<u8> {
     let mut page = String::new();
     let mut earned = 0;
     let mut all = 0;
+    let route = Route::of(workspace)?;
     let solved = Solved::read(workspace);
     for lab in &labs {
         let results = LabResults::read(workspace, lab).unwrap_or_default();
-        let own = own_parts::of(workspace, lab);
-        let parts = parts(&own.with_practical(), &results);
-        page.push_str(&line(&lab.folder.name, results.points(&own), own.points(), &parts));
+        let own = own_parts::assigned(workspace, route.as_ref(), lab);
+        let own_with_practical = own_parts::assigned(workspace, route.as_ref(), &lab.with_practical());
+        let tests = parts(&own_with_practical, &results);
+        page.push_str(&line(&lab.folder.name, results.points(&own), own.points(), &tests));
+        earned += results.points(&own);
+        all += own.points();
+
         if let Some(solved) = solved.describe(lab) {
             page.push_str(&format!("{:<16} {solved}\n", ""));
         }
-        earned += results.points(&own);
-        all += own.points();
+        if let Some(route) = &route {
+            let unassigned = own_parts::unassigned(workspace, route, lab);
+            if !unassigned.sheet.parts.is_empty() {
+                page.push_str(&format!("{:<16} not assigned: {}\n", "", parts(&unassigned, &results)));
+            }
+        }
     }
     page.push_str(&line("all", earned, all, "(A, B, …: passing tests per part)"));
     page.push_str(&changed_sources(workspace, &labs));

@@ -1,6 +1,7 @@
 //! A student's **own parts** of a lab: those that were not handed out solved. Only they earn points.
 
 use crate::workspace::paths;
+use crate::workspace::route::Route;
 use crate::workspace::solved::Solved;
 use course_run::lab::{Lab, Part};
 use course_run::show;
@@ -22,6 +23,22 @@ pub fn of(workspace: &Workspace, lab: &Lab) -> Lab {
     own.sheet
         .parts
         .retain(|part| assigned.contains(&part.id) || !solved.contains(&lab.folder.name, &part.id));
+    own
+}
+
+/// Returns `lab` with only those of the student's own parts that `route` does not [leave out](Route::leaves_out).
+pub fn assigned(workspace: &Workspace, route: Option<&Route>, lab: &Lab) -> Lab {
+    let mut own = of(workspace, lab);
+    if let Some(route) = route {
+        own.sheet.parts.retain(|part| !route.leaves_out(lab, part));
+    }
+    own
+}
+
+/// Returns `lab` with only those of the student's own parts that `route` leaves out, which may include the practical.
+pub fn unassigned(workspace: &Workspace, route: &Route, lab: &Lab) -> Lab {
+    let mut own = of(workspace, &lab.with_practical());
+    own.sheet.parts.retain(|part| route.leaves_out(lab, part));
     own
 }
 

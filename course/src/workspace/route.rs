@@ -99,6 +99,13 @@ impl Route {
         self.assignments_in(lab).any(|assignment| assignment.lab().part(&part.id).is_ok())
     }
 
+    /// Returns whether the steps assign other parts of `lab`, but not this one.
+    ///
+    /// Nothing is left out of a lab that no step names, because an instructor may have added it as a whole.
+    pub fn leaves_out(&self, lab: &Lab, part: &Part) -> bool {
+        self.assignments_in(lab).next().is_some() && !self.assigns(lab, part)
+    }
+
     /// Describes an assignment, as in `step 2 of 3, Paxos (Lab 07: Single-decree Paxos, Parts A-C)`.
     pub fn describe(&self, assignment: &Assignment) -> String {
         let steps: usize = self.path.stages.iter().map(|stage| stage.steps.len()).sum();

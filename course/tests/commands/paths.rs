@@ -339,6 +339,24 @@ fn lab_that_was_handed_out_solved_is_not_the_next_one() {
 }
 
 #[test]
+fn only_assigned_parts_are_counted() {
+    let class = Class::new();
+    // The first stage assigns Part A of lab 02, which has 3 of the lab's 6 points.
+    class.starter(&["--path", "tour"]).expect(0, &[]);
+
+    let labs = class.student(&["labs"]);
+    labs.expect(0, &["\nnot assigned, and so not counted: 02 (B)\n"]);
+    let row = labs.stdout.lines().find(|line| line.contains("02-tally")).unwrap();
+    let row = row.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(row.ends_with(" 1 0.5 3 not started"), "expected 1 part, 0.5 hours and 3 points: {row}");
+    class.student(&["progress"]).expect(0, &[" 0/3    A 0/2\n", " not assigned: B 0/1\n", " 0/3    (A, B"]);
+
+    // No step of this stage names lab 01, so all of it counts.
+    class.starter(&["--add", "01"]).expect(0, &[]);
+    class.student(&["progress"]).expect(0, &[" 0/6    A 0/2  B 0/1\n", " 0/9    (A, B"]);
+}
+
+#[test]
 fn file_from_a_windows_editor_is_accepted() {
     let class = Class::new();
     class.course.write("paths.toml", &format!("\u{feff}{}", PATHS.replace('\n', "\r\n")));

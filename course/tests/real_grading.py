@@ -2,7 +2,8 @@
 """Runs these commands on the real labs, and compares each score with the points in `lab.toml`.
 
     real_grading.py labs [LAB…]         `grade` for the reference solution of each lab, in a shuffled order
-    real_grading.py term [LAB…]         `test`, `score`, `submit` and `grade` for each assignment of `term`
+    real_grading.py PATH [LAB…]         `test`, `score`, `submit` and `grade` for each assignment of PATH,
+                                        which is `term`, `core` or `design`
     real_grading.py interview [LAB…]    `interview` for each reference solution
     real_grading.py untouched [LAB…]    `test`, `score`, `watch` and `submit` in an untouched starter
     real_grading.py pipe [LAB…]         `test` and `score`, untouched and with Parts A and B solved
@@ -13,8 +14,11 @@ An assignment is graded for these students, whose archives come from `cargo cour
     untouched    has written nothing
     caught-up    has missed the lab's earlier steps, and has taken their files (docs/teaching/term.md)
 
-In the first step that builds on another, a further student has written only that step. That report
-must name the earlier task.
+In the first step of `term` that builds on another, a further student has written only that step. That
+report must name the earlier task.
+
+A later stage is added to the same workspace. It must keep the student's code, and every earlier result
+must stay valid.
 
 The script needs Python 3.11 and Linux namespaces.
 """
@@ -27,6 +31,8 @@ import re
 import shlex
 import shutil
 import sys
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from subprocess import PIPE, STDOUT, Popen
 from typing import Any
@@ -52,7 +58,6 @@ from finished_paths import (
 SCRATCH = ROOT / "target" / "real-grading"
 # All students use one workspace in turn, so that they share its builds.
 WORKSPACE = SCRATCH / "workspace"
-TERM = next(table for table in PATHS["path"] if table["name"] == "term")
 # The seed for the order of the labs, on which no score may depend.
 SHUFFLE_SEED = 1
 # The fewest questions that docs/teaching/exams.md promises for a sheet.
@@ -99,9 +104,15 @@ def solved_sources(lab: Lab, last_part: str) -> Path:
     return kept
 
 
+def results_of(selection: str) -> Path:
+    """Returns the directory with the results of an assignment."""
+    return SCRATCH / "results" / selection.replace(":", "-")
+
+
 def grade(uploads: Path, selection: str) -> dict[str, int]:
     """Grades the uploads with the default flags, and returns each student's points."""
-    results = empty_path(f"results/{selection.replace(':', '-')}")
+    results = results_of(selection)
+    shutil.rmtree(results, ignore_errors=True)
     course("grade", uploads, "--lab", selection, "--out", results)
     students = json.loads((results / "results.json").read_text(encoding="utf-8"))["students"]
     return {student["student"]: student["points"] for student in students}
@@ -135,23 +146,43 @@ def check_sheet(lab: Lab) -> None:
         raise Failure(f"expected at least {MIN_QUESTIONS} questions, got {len(sheet['questions'])}")
 
 
+def task_files(parts: set[Part]) -> list[str]:
+    """Returns the files in which a starter has the tasks of `parts`."""
+    return sorted({file for table in tables_of(parts) for file in table["files"]})
+
+
+def added_modules(lab: Lab, parts: set[Part]) -> list[str]:
+    """Returns the files that the reference solution of `parts` adds, as a student's own design may."""
+    directory = ROOT / lab.directory
+    modules = []
+    for file in task_files(parts):
+        submodules = directory / file.removesuffix(".rs").removesuffix("/mod")
+        for module in sorted(submodules.rglob("*.rs")):
+            if module.read_text(encoding="utf-8").startswith("// solution: omit"):
+                modules.append(str(module.relative_to(directory)))
+    return modules
+
+
 def copy_files(lab: Lab, parts: set[Part], source: Path) -> None:
     """Copies the files of `parts` from the lab's directory `source` into the workspace."""
-    for table in tables_of(parts):
-        for file in table["files"]:
-            shutil.copyfile(source / file, WORKSPACE / lab.directory / file)
+    for file in task_files(parts) + added_modules(lab, parts):
+        copy = WORKSPACE / lab.directory / file
+        copy.parent.mkdir(exist_ok=True)
+        shutil.copyfile(source / file, copy)
 
 
 def reset_files(lab: Lab, parts: set[Part]) -> None:
     """Restores the files of `parts` in the workspace as they were handed out."""
-    for file in {file for table in tables_of(parts) for file in table["files"]}:
+    for file in task_files(parts):
         course("reset", f"{lab.directory}/{file}", directory=WORKSPACE)
+    for file in added_modules(lab, parts):
+        (WORKSPACE / lab.directory / file).unlink(missing_ok=True)
 
 
 def catch_up(lab: Lab, step: set[Part]) -> None:
     """Packs the files of a past step, and unpacks them in the workspace."""
     archive = str(SCRATCH / "step.tar.gz")
-    files = sorted({file for table in tables_of(step) for file in table["files"]})
+    files = task_files(step) + added_modules(lab, step)
     solved = solved_sources(lab, max(part.id for part in step))
     run(shlex.join(["tar", "-czf", archive, *files]), solved).expect()
     run(shlex.join(["tar", "-xmf", archive]), WORKSPACE / lab.directory).expect()
@@ -166,7 +197,7 @@ def check_missed_week() -> None:
     shutil.copytree(WORKSPACE / lab.directory, uploads / "missed" / lab.directory)
 
     print(f"     00:b-b: {grade(uploads, '00:b-b')}")
-    page = SCRATCH / "results/00-b-b/students/missed/index.html"
+    page = results_of("00:b-b") / "students/missed/index.html"
     if "blocked by an earlier task<br><code>Part A: " not in page.read_text(encoding="utf-8"):
         raise Failure(f"{page} names no task of Part A")
 
@@ -181,11 +212,11 @@ def submit(lab: Lab, selection: str, archive: Path) -> int:
     return int(score[1])
 
 
-def check_assignment(selection: str, earlier_steps: list[set[Part]]) -> None:
+def check_assignment(path: CoursePath, selection: str, earlier_steps: list[set[Part]]) -> None:
     """Compares each score with the expected points. `earlier_steps` are those of the same lab."""
     lab = LABS[selection[:2]]
     parts = select([selection])
-    assigned = CoursePath.read(TERM).assigned & set(lab.parts)
+    assigned = path.assigned & set(lab.parts)
     uploads = empty_path("uploads")
     uploads.mkdir()
 
@@ -294,15 +325,51 @@ def check_starter(numbers: list[str], report: Report) -> None:
         report.step(f"an untouched lab {number}", check_untouched, LABS[number])
 
 
-def check_term(numbers: list[str], report: Report) -> None:
-    """Checks the assignments of these labs in the order of the path."""
-    course("starter", empty_path(WORKSPACE.name), "--path", TERM["name"])
-    selections = [parts for stage in TERM["stage"] for step in stage["steps"] for parts in step["parts"]]
+def sources_of(labs: list[Lab]) -> dict[Path, bytes]:
+    """Returns the contents of the source files of `labs` in the workspace."""
+    files = [file for lab in labs for file in (WORKSPACE / lab.directory / "src").rglob("*.rs")]
+    return {file: file.read_bytes() for file in files}
+
+
+def check_next_stage(stage: int, graded: list[str]) -> None:
+    """Adds a stage to the workspace. The code and the results of the `graded` assignments must stay."""
+    labs = [LABS[selection[:2]] for selection in graded]
+    before = sources_of(labs)
+
+    result = course("starter", WORKSPACE, "--stage", str(stage))
+    if "outdated" in result.output:
+        raise result.failure("no warning about outdated results")
+    after = sources_of(labs)
+    changed = sorted(str(file) for file in before | after if before.get(file) != after.get(file))
+    if changed:
+        raise Failure(f"stage {stage} has changed the student's files {changed}")
+
+    # `grade` exits with status 3 if it leaves out an outdated result.
+    penalty = SCRATCH / "manual.csv"
+    penalty.write_text("student,late\nfinished,-1\n", encoding="utf-8")
+    for selection in graded:
+        course("grade", "--manual", penalty, "--out", results_of(selection))
+
+
+def check_path(name: str, numbers: list[str], report: Report) -> None:
+    """Checks the assignments of these labs in one workspace, in the order of the path's stages and steps."""
+    [table] = [table for table in PATHS["path"] if table["name"] == name]
+    path = CoursePath.read(table)
+    course("starter", empty_path(WORKSPACE.name), "--path", name)
+
+    graded: list[str] = []
     earlier_steps: dict[str, list[set[Part]]] = {number: [] for number in numbers}
-    for selection in selections:
-        number = selection[:2]
-        if number in numbers and not selection.endswith(":practical"):
-            report.step(f"assignment {selection}", check_assignment, selection, earlier_steps[number])
+    for stage_number, stage in enumerate(table["stage"], start=1):
+        if stage_number > 1:
+            report.step(f"stage {stage_number} keeps all work", check_next_stage, stage_number, graded)
+
+        for selection in [parts for step in stage["steps"] for parts in step["parts"]]:
+            number = selection[:2]
+            if number not in numbers or selection.endswith(":practical"):
+                continue
+            title = f"assignment {selection}"
+            if report.step(title, check_assignment, path, selection, earlier_steps[number]):
+                graded.append(selection)
             earlier_steps[number].append(select([selection]))
             if selection == "00:b-b":
                 report.step("a missed week is named", check_missed_week)
@@ -325,9 +392,11 @@ def check_interviews(numbers: list[str], report: Report) -> None:
 
 def main() -> None:
     """Runs the check that the command line names."""
-    checks = {
+    checks: dict[str, Callable[[list[str], Report], None]] = {
         "labs": check_labs,
-        "term": check_term,
+        "term": partial(check_path, "term"),
+        "core": partial(check_path, "core"),
+        "design": partial(check_path, "design"),
         "interview": check_interviews,
         "untouched": check_starter,
         "pipe": check_pipes,

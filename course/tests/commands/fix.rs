@@ -107,7 +107,7 @@ fn named_lab_also_updates_the_tables_of_paths() {
     let course = Fixture::new();
     course.write("paths.toml", PATHS);
     let steps = "| Step of `all` | Lab | Topic | Hours |\n|---|---|---|---|\n| 1 | 01 | counting | 1.5 |\n| **Total** | | | **1.5** |\n";
-    let comparison = "| Path | Topics | Weeks | Hours | Lines to write | Lines given |\n|---|---|---|---|---|---|\n| `all` | counting | 1 | 1.5 | 0 | 0 |\n";
+    let comparison = "| Path | Topics | Weeks | Hours | Lines to write |\n|---|---|---|---|---|\n| `all` | counting | 1 | 1.5 | 0 |\n";
     let page = format!("Before.\n\n{steps}\nBetween.\n\n{comparison}\nAfter.\n");
     course.write("INSTRUCTORS.md", &page);
     course.course(&["check"]).expect(0, &[]);

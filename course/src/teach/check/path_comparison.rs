@@ -8,10 +8,7 @@ use super::lab_table::format_hours;
 use super::sizes::lines_of_part;
 use crate::workspace::paths::{CoursePath, FILE, Paths};
 use crate::workspace::route::Route;
-use crate::workspace::selection::Selection;
-use crate::workspace::solved::Solved;
 use anyhow::Result;
-use course_run::lab::Lab;
 use course_run::workspace::Workspace;
 
 /// The pages that may compare paths.
@@ -21,10 +18,10 @@ const PAGES: [&str; 3] = ["README.md", "INSTRUCTORS.md", "docs/start.md"];
 const HEADER_START: &str = "| Path | Topics |";
 
 /// The end of a table's header row, which names the fields of [`Figures`].
-const HEADER_END: &str = "| Weeks | Hours | Lines to write | Lines given |";
+const HEADER_END: &str = "| Weeks | Hours | Lines to write |";
 
-/// Checks each table on [`PAGES`] against `paths` and the reference solutions of `labs`.
-pub fn check(linter: &mut Linter, paths: &Paths, labs: &[Lab]) -> Result<()> {
+/// Checks each table on [`PAGES`] against `paths` and the reference solutions.
+pub fn check(linter: &mut Linter, paths: &Paths) -> Result<()> {
     let workspace = linter.workspace;
     for page in PAGES {
         let mut page = linter.file(page);
@@ -48,7 +45,7 @@ pub fn check(linter: &mut Linter, paths: &Paths, labs: &[Lab]) -> Result<()> {
                 page.at_line(row.line, &found, "rows for existing paths only", "remove the row");
                 continue;
             };
-            let correct = row.with_figures(&Figures::of(workspace, path, labs)?);
+            let correct = row.with_figures(&Figures::of(workspace, path)?);
             if row.text != correct {
                 let found = format!("outdated figures for the path `{name}`");
                 let expected = format!("this row, from {FILE} and the labs:\n{correct}");
@@ -102,12 +99,8 @@ impl Row<'_> {
 
     /// Returns the row's text with `figures` in its last cells.
     fn with_figures(&self, figures: &Figures) -> String {
-        let numbers = [
-            figures.weeks.to_string(),
-            format_hours(figures.hours),
-            format_lines(figures.lines_to_write),
-            format_lines(figures.lines_solved),
-        ];
+        let numbers =
+            [figures.weeks.to_string(), format_hours(figures.hours), format_lines(figures.lines_to_write)];
         let cells = self.cells();
         let text_cells = cells.len().saturating_sub(numbers.len()).max(1);
         format!("| {} | {} |", cells[..text_cells].join(" | "), numbers.join(" | "))
@@ -121,12 +114,10 @@ struct Figures {
     hours: f64,
     /// The reference solution's lines of code in the assigned parts and practicals.
     lines_to_write: usize,
-    /// The reference solution's lines of code in the parts that are handed out solved.
-    lines_solved: usize,
 }
 
 impl Figures {
-    fn of(workspace: &Workspace, path: &CoursePath, labs: &[Lab]) -> Result<Self> {
+    fn of(workspace: &Workspace, path: &CoursePath) -> Result<Self> {
         let route = Route::new(workspace, path, path.stages.len())?;
         let mut lines_to_write = 0;
         for assignment in &route.assignments {
@@ -139,29 +130,8 @@ impl Figures {
             weeks: path.stages.iter().map(|stage| stage.steps.len()).sum(),
             hours: route.assignments.iter().map(|assignment| assignment.lab().hours()).sum(),
             lines_to_write,
-            lines_solved: lines_solved(workspace, path, labs)?,
         })
     }
-}
-
-/// Counts the lines of the parts that `path` hands out solved. A part counts once, even if several stages name it.
-fn lines_solved(workspace: &Workspace, path: &CoursePath, labs: &[Lab]) -> Result<usize> {
-    let mut solved = Solved::new();
-    for stage in &path.stages {
-        for parts in stage.solved.iter().chain(&stage.solved_parts) {
-            solved.add(&Selection::parse_with_practical(workspace, parts)?.lab);
-        }
-    }
-
-    let mut lines = 0;
-    for lab in labs {
-        for part in &lab.sheet.parts {
-            if solved.contains(&lab.folder.name, &part.id) {
-                lines += lines_of_part(lab, part);
-            }
-        }
-    }
-    Ok(lines)
 }
 
 /// Formats a number of lines, as in `1,600`. It is rounded to hundreds, so that few edits of a solution change it.
@@ -187,11 +157,11 @@ mod tests {
 
     #[test]
     fn corrected_row_keeps_its_text() {
-        let figures = Figures { weeks: 14, hours: 94.5, lines_to_write: 1_950, lines_solved: 849 };
-        let outdated = Row { line: 1, text: "| `term` | RPC | 13 | 90 | 100 | 0 |" };
+        let figures = Figures { weeks: 14, hours: 94.5, lines_to_write: 1_950 };
+        let outdated = Row { line: 1, text: "| `term` | RPC | 13 | 90 | 100 |" };
         let only_name = Row { line: 1, text: "| `term` |" };
 
-        assert_eq!(outdated.with_figures(&figures), "| `term` | RPC | 14 | 94.5 | 2,000 | 800 |");
-        assert_eq!(only_name.with_figures(&figures), "| `term` | 14 | 94.5 | 2,000 | 800 |");
+        assert_eq!(outdated.with_figures(&figures), "| `term` | RPC | 14 | 94.5 | 2,000 |");
+        assert_eq!(only_name.with_figures(&figures), "| `term` | 14 | 94.5 | 2,000 |");
     }
 }

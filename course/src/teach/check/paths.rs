@@ -70,7 +70,7 @@ fn check_file(linter: &mut Linter, labs: &[Lab]) -> Result<()> {
     for page in TABLE_PAGES {
         check_tables_on(linter, page, &paths)?;
     }
-    path_comparison::check(linter, &paths, labs)?;
+    path_comparison::check(linter, &paths)?;
     check_map(linter, &graph, labs);
     Ok(())
 }

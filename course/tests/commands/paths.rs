@@ -117,6 +117,27 @@ fn path_leaves_a_lab_whose_other_parts_come_in_a_later_step() {
 }
 
 #[test]
+fn simtest_outdates_only_the_labs_that_use_it() {
+    let class = Class::new();
+    let course = &class.course;
+    course.write("simnet/simtest/Cargo.toml", &course.read("simnet/Cargo.toml").replace("simnet", "simtest"));
+    course.write("simnet/simtest/src/lib.rs", "pub const VERSION: u8 = 1;\n");
+    course.replace("Cargo.toml", "simnet = {", "simtest = { path = \"simnet/simtest\" }\nsimnet = {");
+    course.replace("01-counter/Cargo.toml", "[dependencies]\n", "[dependencies]\nsimtest.workspace = true\n");
+    class.starter(&["--path", "tour"]).expect(0, &[]);
+    assert!(!class.path("simnet/simtest").exists());
+
+    let second_stage = class.starter(&["--stage", "2"]);
+    second_stage.expect(0, &["simnet/simtest/src/lib.rs"]);
+    assert!(!second_stage.stdout.contains("outdated"), "{}", second_stage.stdout);
+
+    course.write("simnet/simtest/src/lib.rs", "pub const VERSION: u8 = 2;\n");
+    let warning =
+        "are outdated:\n  lab 01: all parts, because the code of simnet/simtest has changed\nTo add";
+    class.starter(&["--update"]).expect(0, &[warning]);
+}
+
+#[test]
 fn starter_never_has_the_solution_to_an_open_assignment() {
     let class = Class::new();
     class.starter(&["--path", "tour", "--solved", "02"]).expect_usage_error(&["which is handed out solved"]);
@@ -315,6 +336,24 @@ fn lab_that_was_handed_out_solved_is_not_the_next_one() {
     assert_eq!(labs.stdout.matches("not started").count(), 1, "{}", labs.stdout);
     class.student(&["progress"]).expect(0, &["  handed out solved\n02-tally"]);
     class.student(&["next"]).expect(0, &["handed out solved: lab 01\nnot started: 1 lab\n"]);
+}
+
+#[test]
+fn only_assigned_parts_are_counted() {
+    let class = Class::new();
+    // The first stage assigns Part A of lab 02, which has 3 of the lab's 6 points.
+    class.starter(&["--path", "tour"]).expect(0, &[]);
+
+    let labs = class.student(&["labs"]);
+    labs.expect(0, &["\nnot assigned, and so not counted: 02 (B)\n"]);
+    let row = labs.stdout.lines().find(|line| line.contains("02-tally")).unwrap();
+    let row = row.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(row.ends_with(" 1 0.5 3 not started"), "expected 1 part, 0.5 hours and 3 points: {row}");
+    class.student(&["progress"]).expect(0, &[" 0/3    A 0/2\n", " not assigned: B 0/1\n", " 0/3    (A, B"]);
+
+    // No step of this stage names lab 01, so all of it counts.
+    class.starter(&["--add", "01"]).expect(0, &[]);
+    class.student(&["progress"]).expect(0, &[" 0/6    A 0/2  B 0/1\n", " 0/9    (A, B"]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use sockets::datagram::Counter;
 use sockets::serve::{House, Model, Running, Settings};
 use sockets::stream::{read_frame, write_frame};
 use sockets::udp::CountClient;
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;

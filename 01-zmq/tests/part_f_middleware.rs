@@ -17,7 +17,7 @@ use zmq::middleware::message::{
 use zmq::middleware::node::Node;
 use zmq::middleware::outgoing::Outgoing;
 use zmq::middleware::participant::{AnyApplication, Identity, Participant};
-use zmq::middleware::rules::{ENDED, goals};
+use zmq::middleware::rules::{ENDED, coverage_goal};
 use zmq::middleware::setup::{Roles, Scene, all_over};
 use zmq::middleware::stub::Stub;
 use zmq::middleware::topic::Topic;
@@ -1258,7 +1258,7 @@ fn fault_free_run(trial: &Trial, dissemination: Dissemination) -> Sim<Node> {
 fn part_f_where_nothing_is_lost_everything_is_heard() {
     Campaign::new(this_test!())
         .seeds(200)
-        .reaching(&[goals::OVERTAKEN])
+        .reaching(&[coverage_goal::OVERTAKEN])
         .run(|trial| fault_free_run(trial, Dissemination::Direct));
 }
 
@@ -1267,14 +1267,20 @@ fn part_f_where_nothing_is_lost_everything_is_heard() {
 fn part_f_through_a_broker_nothing_is_lost_either() {
     Campaign::new(this_test!())
         .seeds(200)
-        .reaching(&[goals::OVERTAKEN, goals::PASSED_ON])
+        .reaching(&[coverage_goal::OVERTAKEN, coverage_goal::PASSED_ON])
         .run(|trial| fault_free_run(trial, Dissemination::Broker));
 }
 
 /// Under loss, duplication and partitions, all invariants hold and every participant is released.
 #[test]
 fn part_f_the_middleware_survives_any_weather() {
-    let reached = [goals::OVERTAKEN, goals::COPY, goals::MISSED, goals::REGISTERED_AGAIN, goals::PASSED_ON];
+    let reached = [
+        coverage_goal::OVERTAKEN,
+        coverage_goal::COPY,
+        coverage_goal::MISSED,
+        coverage_goal::REGISTERED_AGAIN,
+        coverage_goal::PASSED_ON,
+    ];
     Campaign::new(this_test!())
         .seeds(1_000)
         .reaching(&reached)

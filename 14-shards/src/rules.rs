@@ -34,7 +34,7 @@ pub const NO_GARBAGE: &str = "(6) an idle store ends up with one copy of each sh
                               with one version of each key and no locks or decisions";
 
 /// Coverage goals: events that a test over many seeds can require at least one seed to reach.
-pub mod goal {
+pub mod coverage_goal {
     /// A client proposes to commit after another one has aborted its transaction.
     pub const WOUNDED: &str = "a proposal to commit loses to an abort";
     /// A client proposes to abort a transaction that has already committed.
@@ -154,11 +154,11 @@ impl Invariants {
             Command::Move(shard, epoch, MoveCommand::Freeze) => {
                 let first_mover = *self.movers.entry((*shard, *epoch)).or_insert(client);
                 if first_mover != client {
-                    coverage.reach(goal::RIVAL_MOVERS);
+                    coverage.reach(coverage_goal::RIVAL_MOVERS);
                 }
             }
             Command::Move(_, _, MoveCommand::Install(page)) if !page.locks.is_empty() => {
-                coverage.reach(goal::MOVED_LOCK);
+                coverage.reach(coverage_goal::MOVED_LOCK);
             }
             _ => {}
         }
@@ -176,7 +176,11 @@ impl Invariants {
         match (self.requests.get(&(client, id)), response) {
             (Some(&ShardCommand::Decide { start_ts, proposal }), &Response::Decided(decision)) => {
                 if proposal != decision {
-                    let goal = if decision == Decision::Abort { goal::WOUNDED } else { goal::LATE_WOUND };
+                    let goal = if decision == Decision::Abort {
+                        coverage_goal::WOUNDED
+                    } else {
+                        coverage_goal::LATE_WOUND
+                    };
                     coverage.reach(goal);
                 }
                 self.record_decision(start_ts, decision, "Decided")?;
@@ -185,9 +189,9 @@ impl Invariants {
                 self.record_decision(start_ts, decision, "Decided")?;
             }
             (Some(ShardCommand::Validate { .. }), Response::Conflict | Response::Locked(_)) => {
-                coverage.reach(goal::INVALID_READ);
+                coverage.reach(coverage_goal::INVALID_READ);
             }
-            (_, Response::TooOld) => coverage.reach(goal::FENCED),
+            (_, Response::TooOld) => coverage.reach(coverage_goal::FENCED),
             _ => {}
         }
         Ok(())
@@ -228,7 +232,7 @@ impl Monitor<Node> for Invariants {
                 self.on_batch(from, to, message, coverage)?;
             }
             MonitorEvent::Output { output: Output::Completed { outcome: Outcome::Unknown, .. }, .. } => {
-                coverage.reach(goal::UNKNOWN);
+                coverage.reach(coverage_goal::UNKNOWN);
             }
             // Without Raft, a node is a whole group, which may lose its unsynced changes in a crash.
             MonitorEvent::Crashed { node } if self.applied.is_none() => {

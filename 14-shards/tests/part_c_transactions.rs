@@ -15,7 +15,7 @@ mod harness;
 use harness::{Handle, LOCK_TTL, MOMENT, Packet, Store, appending, at_every_step, keys, reading, writes};
 use shards::Key;
 use shards::message::{Response, Version, Writes};
-use shards::rules::goal;
+use shards::rules::coverage_goal;
 use shards::transaction::{Isolation, Outcome};
 use simnet::{Campaign, this_test};
 
@@ -520,7 +520,7 @@ fn part_c_snapshot_isolation_holds_in_any_storm() {
     // The runs must include a wound, a wound that comes too late, and an unknown outcome.
     Campaign::new(this_test!())
         .seeds(400)
-        .reaching(&[goal::WOUNDED, goal::LATE_WOUND, goal::UNKNOWN])
+        .reaching(&[coverage_goal::WOUNDED, coverage_goal::LATE_WOUND, coverage_goal::UNKNOWN])
         .firing(&["crash", "partition", "pause", "replay"])
         .run(|trial| {
             shards::storm_with(trial, &|roles| {

@@ -19,7 +19,7 @@ use harness::{
     Handle, MOMENT, Packet, Store, appending, at_every_step, holder, keys, reading, rows, shard_with, writes,
 };
 use shards::message::{Lock, Response, ShardCommand};
-use shards::rules::goal;
+use shards::rules::coverage_goal;
 use shards::shard::Shard;
 use shards::transaction::{Isolation, Outcome};
 use simnet::rule::expect;
@@ -367,7 +367,7 @@ fn part_d_history_is_strictly_serializable_in_any_storm() {
     // The runs must include a validation that finds a write, and a wound.
     Campaign::new(this_test!())
         .seeds(400)
-        .reaching(&[goal::INVALID_READ, goal::WOUNDED])
+        .reaching(&[coverage_goal::INVALID_READ, coverage_goal::WOUNDED])
         .firing(&["crash", "partition", "pause", "replay"])
         .run(|trial| {
             shards::storm_with(trial, &|roles| {

@@ -26,7 +26,7 @@ use shards::message::DirectoryCommand::{BeginMove, Join, Leave};
 use shards::message::{Command, Cursor, Decision, Lock, MoveCommand, Page, Response, ShardCommand};
 use shards::migration::{Slot, State};
 use shards::placement::Move;
-use shards::rules::{self, goal};
+use shards::rules::{self, coverage_goal};
 use shards::shard::Shard;
 use shards::transaction::{Isolation, Outcome};
 use shards::{GroupId, ShardId};
@@ -524,7 +524,7 @@ fn part_e_shards_move_in_any_storm() {
     // The runs must include a lock that moves with its shard, and two movers that work on the same move.
     Campaign::new(this_test!())
         .seeds(400)
-        .reaching(&[goal::MOVED_LOCK, goal::RIVAL_MOVERS])
+        .reaching(&[coverage_goal::MOVED_LOCK, coverage_goal::RIVAL_MOVERS])
         .firing(&["crash", "partition", "pause", "replay"])
         .run(|trial| shards::storm_with(trial, &|roles| roles.collectors = 0));
 }

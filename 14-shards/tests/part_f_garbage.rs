@@ -21,7 +21,7 @@ use harness::{
 };
 use shards::Key;
 use shards::message::{Command, Decision, DirectoryCommand, Response, ShardCommand};
-use shards::rules::{self, goal};
+use shards::rules::{self, coverage_goal};
 use shards::shard::{COLLECT_BATCH, Shard};
 use shards::transaction::{Isolation, Outcome};
 use simnet::rule::{expect, expect_that};
@@ -447,7 +447,13 @@ fn part_f_all_invariants_hold_in_any_storm() {
     // The runs must include these faults, and reach these coverage goals of `src/rules.rs`.
     Campaign::new(this_test!())
         .seeds(400)
-        .reaching(&[goal::FENCED, goal::MOVED_LOCK, goal::RIVAL_MOVERS, goal::WOUNDED, goal::UNKNOWN])
+        .reaching(&[
+            coverage_goal::FENCED,
+            coverage_goal::MOVED_LOCK,
+            coverage_goal::RIVAL_MOVERS,
+            coverage_goal::WOUNDED,
+            coverage_goal::UNKNOWN,
+        ])
         .firing(&["crash", "partition", "pause", "replay"])
         .run(shards::storm);
 }

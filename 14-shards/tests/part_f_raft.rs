@@ -1,7 +1,7 @@
 //! Part F: the whole store, with every group replicated by lab 10's Raft.
 
 use shards::replicated::Raft;
-use shards::rules::goal;
+use shards::rules::coverage_goal;
 use simnet::{Campaign, this_test};
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use std::time::Duration;
 fn part_f_everything_holds_on_raft() {
     Campaign::new(this_test!())
         .seeds(40)
-        .reaching(&[goal::MOVED_LOCK, goal::RIVAL_MOVERS, goal::FENCED])
+        .reaching(&[coverage_goal::MOVED_LOCK, coverage_goal::RIVAL_MOVERS, coverage_goal::FENCED])
         .firing(&["crash", "partition", "pause", "replay"])
         .run(|trial| {
             shards::storm_with(trial, &|roles| {

@@ -32,7 +32,7 @@ pub(crate) const PROGRESS: &str =
     "(7) once faults stop and enough replicas are up, every operation completes";
 
 /// Coverage goals: states that a test over many seeds can require at least one seed to reach.
-pub mod goal {
+pub mod coverage_goal {
     /// A write stays pending, because its client has crashed.
     pub const CRASH_IN_WRITE: &str = "a client crashes during a write";
     /// A write stays pending, because its client has started another operation.
@@ -295,7 +295,7 @@ impl Monitor<Node> for Invariants {
                     return Ok(());
                 };
                 if !server.waiting_clients().is_empty() {
-                    coverage.reach(goal::SESSION_WAITS);
+                    coverage.reach(coverage_goal::SESSION_WAITS);
                 }
                 self.check_convergence(nodes)
             }

@@ -11,7 +11,7 @@ use replication::examples;
 use replication::history::Key;
 use replication::message::{Message, OperationId, Response, Tag, Version};
 use replication::node::Node;
-use replication::rules::{Model, goal};
+use replication::rules::{Model, coverage_goal};
 use replication::schedule::Step;
 use replication::setup::Protocol;
 use schedules::properties::AfterWrite;
@@ -273,7 +273,7 @@ fn part_b_overlapping_quorums_are_regular_in_any_storm() {
 
     Campaign::new(this_test!())
         .seeds(500)
-        .reaching(&[goal::CRASH_IN_WRITE, goal::ABANDONED_WRITE])
+        .reaching(&[coverage_goal::CRASH_IN_WRITE, coverage_goal::ABANDONED_WRITE])
         .firing(&["drop", "duplicate", "partition", "crash", "disk_unsynced_lost"])
         .run(|trial| replication::storm(Protocol::Quorum, trial));
 }

@@ -8,7 +8,7 @@ mod schedules;
 mod shrinking;
 
 use replication::message::{Response, Tag, Version};
-use replication::rules::{Model, goal};
+use replication::rules::{Model, coverage_goal};
 use replication::setup::Protocol;
 use schedules::properties::AfterWrite;
 use schedules::{C1, C2, C3, C4, R1, R2, R3, R4, R5, Run, Store, properties, read, write};
@@ -240,7 +240,7 @@ fn part_c_linearizable_and_live_in_any_storm() {
 
     Campaign::new(this_test!())
         .seeds(500)
-        .reaching(&[goal::CRASH_IN_WRITE, goal::ABANDONED_WRITE])
+        .reaching(&[coverage_goal::CRASH_IN_WRITE, coverage_goal::ABANDONED_WRITE])
         .firing(&["drop", "duplicate", "partition", "crash", "disk_unsynced_lost", "clock"])
         .run(|trial| replication::storm(Protocol::Abd, trial));
 }

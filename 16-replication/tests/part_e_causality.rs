@@ -14,7 +14,7 @@ mod shrinking;
 use replication::causal::{CausalReplica, Token, Update};
 use replication::examples;
 use replication::history::{INITIAL, Key, Operation, Value};
-use replication::rules::{CONVERGENCE, Model, goal};
+use replication::rules::{CONVERGENCE, Model, coverage_goal};
 use replication::setup::{CausalSetup, Protocol};
 use simnet::lab::TestCase;
 use simnet::random::Purpose;
@@ -625,7 +625,7 @@ fn part_e_causal_and_convergent_in_any_storm() {
     // Storms, in some of which a session has to wait for a replica that is behind.
     Campaign::new(this_test!())
         .seeds(300)
-        .reaching(&[goal::SESSION_WAITS])
+        .reaching(&[coverage_goal::SESSION_WAITS])
         .firing(&["drop", "duplicate", "partition", "slow"])
         .run(|trial| replication::storm(Protocol::Causal, trial));
 

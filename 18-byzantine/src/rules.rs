@@ -20,7 +20,7 @@ const NO_FORGERY: &str = "(5) a correct replica sends another's signature only i
 pub(crate) const PROGRESS: &str = "(6) once the network is reliable, every correct replica outputs a value";
 
 /// Coverage goals: states that a test over many seeds can require at least one seed to reach.
-pub mod goal {
+pub mod coverage_goal {
     /// A correct replica has both halves of a proof that another is faulty.
     pub const EQUIVOCATION: &str = "a correct replica receives conflicting statements";
     /// A correct replica receives a signature that does not verify.
@@ -84,7 +84,7 @@ impl Invariants {
             return Ok(());
         };
         if self.allow_fork {
-            coverage.reach(goal::FORK);
+            coverage.reach(coverage_goal::FORK);
             return Ok(());
         }
         Err(Violation::new(

@@ -4,7 +4,7 @@ mod script;
 
 use byzantine::config::SENDER;
 use byzantine::message::Message;
-use byzantine::rules::goal;
+use byzantine::rules::coverage_goal;
 use byzantine::setup::Protocol;
 use byzantine::signature::Signed;
 use byzantine::statement::{Statement, Value};
@@ -152,7 +152,7 @@ fn part_b_keeps_helping_after_it_has_delivered() {
 fn part_b_all_or_none_deliver_in_any_storm() {
     Campaign::new(this_test!())
         .seeds(600)
-        .reaching(&[goal::EQUIVOCATION, goal::COUNTERFEIT])
+        .reaching(&[coverage_goal::EQUIVOCATION, coverage_goal::COUNTERFEIT])
         .firing(&["drop", "duplicate", "partition"])
         .run(|trial| byzantine::storm(Protocol::Bracha, trial));
 }

@@ -5,7 +5,7 @@
 mod script;
 
 use byzantine::message::Message;
-use byzantine::rules::goal;
+use byzantine::rules::coverage_goal;
 use byzantine::setup::{Protocol, SimplexSetup};
 use byzantine::signature::{ReplicaId, Signed};
 use byzantine::statement::{Statement, View};
@@ -297,7 +297,7 @@ fn part_c_rules_hold_across_a_crash_at_any_point() {
 fn part_c_safe_in_any_storm() {
     Campaign::new(this_test!())
         .seeds(400)
-        .reaching(&[goal::EQUIVOCATION, goal::COUNTERFEIT, goal::LATER_VOTE])
+        .reaching(&[coverage_goal::EQUIVOCATION, coverage_goal::COUNTERFEIT, coverage_goal::LATER_VOTE])
         .firing(&["drop", "duplicate", "partition", "crash", "disk_unsynced_lost"])
         .run(|trial| TestCase::<SimplexSetup>::from_seed(trial.seed).check_safety(trial));
 }

@@ -3,7 +3,7 @@
 mod script;
 
 use byzantine::message::Message;
-use byzantine::rules::goal;
+use byzantine::rules::coverage_goal;
 use byzantine::setup::Protocol;
 use byzantine::statement::{Statement, View};
 use script::{
@@ -412,7 +412,7 @@ fn part_d_decided_replica_keeps_helping() {
 fn part_d_decides_after_any_storm() {
     Campaign::new(this_test!())
         .seeds(800)
-        .reaching(&[goal::EQUIVOCATION, goal::COUNTERFEIT, goal::LATER_VOTE])
+        .reaching(&[coverage_goal::EQUIVOCATION, coverage_goal::COUNTERFEIT, coverage_goal::LATER_VOTE])
         .firing(&["drop", "duplicate", "partition", "crash", "disk_unsynced_lost", "clock"])
         .run(|trial| byzantine::storm(Protocol::Simplex, trial));
 }

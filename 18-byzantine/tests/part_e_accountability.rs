@@ -6,7 +6,7 @@ use byzantine::accountability::culprits;
 use byzantine::examples::fork_across_views;
 use byzantine::message::Message;
 use byzantine::node::Node;
-use byzantine::rules::goal;
+use byzantine::rules::coverage_goal;
 use byzantine::setup::{Protocol, SimplexSetup};
 use byzantine::signature::{Key, ReplicaId, Signed};
 use byzantine::statement::{Statement, Value, View};
@@ -224,7 +224,7 @@ fn part_e_every_fork_has_f_plus_one_culprits() {
         expect_that(
             "sides without a common input decide differently",
             &format!("two values among the correct replicas' decisions, in {run}"),
-            sim.coverage().count(goal::FORK) > 0,
+            sim.coverage().count(coverage_goal::FORK) > 0,
             BTreeMap::from_iter(outputs),
         );
 

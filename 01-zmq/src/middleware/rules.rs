@@ -33,7 +33,7 @@ pub const NAMES: &str = "(F7) no two participants have the same name or endpoint
 pub const ENDED: &str = "(F8) once faults stop, every participant is released";
 
 /// The coverage goals that the monitor reports.
-pub mod goals {
+pub mod coverage_goal {
     /// Reached when the network reorders samples.
     pub const OVERTAKEN: &str = "a sample arrives before an earlier one of its publisher and topic";
     /// Reached when the network duplicates a sample.
@@ -175,7 +175,7 @@ impl Invariants {
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
         if missed > 0 {
-            coverage.reach(goals::MISSED);
+            coverage.reach(coverage_goal::MISSED);
         }
         let wanted = self.topics.get(&node).map(Vec::as_slice).unwrap_or_default();
         let mut lengths: BTreeMap<&Source, usize> = BTreeMap::new();
@@ -235,9 +235,9 @@ impl Invariants {
         let lacks_earlier_sample = (arrived.len() as u64) < number;
         let is_duplicate = !arrived.insert(number);
         if is_duplicate {
-            coverage.reach(goals::COPY);
+            coverage.reach(coverage_goal::COPY);
         } else if lacks_earlier_sample {
-            coverage.reach(goals::OVERTAKEN);
+            coverage.reach(coverage_goal::OVERTAKEN);
         }
     }
 }
@@ -255,7 +255,7 @@ impl Monitor<Node> for Invariants {
                 Request::Register(registrant) => {
                     let earlier_registration = self.asked.insert(*from, registrant.clone());
                     if earlier_registration.is_some() {
-                        coverage.reach(goals::REGISTERED_AGAIN);
+                        coverage.reach(coverage_goal::REGISTERED_AGAIN);
                     }
                 }
                 Request::Subscribed => {
@@ -271,7 +271,7 @@ impl Monitor<Node> for Invariants {
             MonitorEvent::Delivered { from, to, message: Message::Publication(publication) } => {
                 if let Content::Sample { number, .. } = &publication.content {
                     if self.registered.get(from) == Some(&Role::Broker) {
-                        coverage.reach(goals::PASSED_ON);
+                        coverage.reach(coverage_goal::PASSED_ON);
                     }
                     let source = (publication.publisher.clone(), publication.topic);
                     self.arrives(*to, source, *number, coverage);

@@ -14,7 +14,7 @@ use simnet::fault::Scheduled;
 use simnet::lab::{Setup, TestCase};
 use simnet::random::Purpose;
 use simnet::swarm::NetworkConditions;
-use simnet::{Fault, NodeId, Random, RandomSource, Sim, Swarm, Trial};
+use simnet::{Fault, NodeId, Random, Sim, Swarm, Trial};
 use std::time::Duration;
 
 /// Runs a storm (a simulation with random faults) for the trial's seed, followed by a fault-free phase in

@@ -1,6 +1,6 @@
 //! Records the coverage goals about writes that never complete. Provided code.
 
-use super::goal;
+use super::coverage_goal;
 use crate::history::{Key, Value};
 use crate::message::{Output, Request, Response};
 use simnet::{Coverage, NodeId};
@@ -27,7 +27,7 @@ struct InterruptedWrite {
 impl LateWrites {
     pub(super) fn on_crash(&mut self, node: NodeId, coverage: &mut Coverage) {
         if let Some(Request::Write { key, value }) = self.in_progress.remove(&node) {
-            coverage.reach(goal::CRASH_IN_WRITE);
+            coverage.reach(coverage_goal::CRASH_IN_WRITE);
             self.interrupted.push(InterruptedWrite {
                 key,
                 value,
@@ -48,7 +48,7 @@ impl LateWrites {
     fn on_invocation(&mut self, client: NodeId, request: Request, coverage: &mut Coverage) {
         let abandoned = self.in_progress.insert(client, request);
         if let Some(Request::Write { .. }) = abandoned {
-            coverage.reach(goal::ABANDONED_WRITE);
+            coverage.reach(coverage_goal::ABANDONED_WRITE);
         }
         for write in &mut self.interrupted {
             if request == (Request::Read { key: write.key }) {
@@ -68,7 +68,7 @@ impl LateWrites {
             }
             let has_observed = response == Response::Value(write.value);
             if has_observed && write.was_missed {
-                coverage.reach(goal::LATE_WRITE);
+                coverage.reach(coverage_goal::LATE_WRITE);
             } else if !has_observed && !write.was_missed {
                 write.was_missed = true;
                 write.readers.clear();

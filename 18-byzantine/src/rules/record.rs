@@ -1,6 +1,6 @@
 //! Checks the voting rules for one correct replica, against the signatures that it has received. Provided code.
 
-use super::{JUSTIFIED, NO_CONFLICT, NO_FORGERY, OUTPUT, goal};
+use super::{JUSTIFIED, NO_CONFLICT, NO_FORGERY, OUTPUT, coverage_goal};
 use crate::config::{Committee, SENDER};
 use crate::message::Output;
 use crate::notation;
@@ -33,11 +33,11 @@ impl Record {
     /// Records a signature that the replica receives.
     pub(super) fn receive(&mut self, signed: Signed, coverage: &mut Coverage) {
         if !signed.verify() {
-            coverage.reach(goal::COUNTERFEIT);
+            coverage.reach(coverage_goal::COUNTERFEIT);
             self.counterfeits.insert(signed);
         } else if !self.has(signed.signer(), signed.statement()) {
             if self.conflict_with(signed.signer(), signed.statement()).is_some() {
-                coverage.reach(goal::EQUIVOCATION);
+                coverage.reach(coverage_goal::EQUIVOCATION);
             }
             self.insert(signed);
         }
@@ -67,7 +67,7 @@ impl Record {
         }
 
         if matches!(statement, Statement::Vote { view: 2.., .. }) {
-            coverage.reach(goal::LATER_VOTE);
+            coverage.reach(coverage_goal::LATER_VOTE);
         }
         self.insert(signed);
         Ok(())

@@ -56,7 +56,7 @@ pub fn check(linter: &mut Linter, lab: &Lab) -> Result<()> {
                 file.at(key, &format!("a second hint for \"{key}\""), "only one hint", "merge or remove one");
             }
         }
-        check_steps(&mut file, hint, &tasks);
+        check_steps(&mut file, hint);
     }
     check_suspects(&mut file, lab, &hints);
     Ok(())
@@ -79,7 +79,7 @@ fn check_suspects(file: &mut Checked, lab: &Lab, hints: &Hints) {
     }
 }
 
-fn check_steps(file: &mut Checked, hint: &Hint, tasks: &BTreeSet<String>) {
+fn check_steps(file: &mut Checked, hint: &Hint) {
     let mut report = |key: &str, found: String, expected: &str| file.at(key, &found, expected, "correct it");
     let name = hint.keys.first().map_or("[[hint]]", String::as_str);
     if hint.keys.is_empty() {
@@ -88,11 +88,6 @@ fn check_steps(file: &mut Checked, hint: &Hint, tasks: &BTreeSet<String>) {
             "a hint with an empty `for`".to_owned(),
             "a task, a test, or the first words of an invariant",
         );
-    }
-    if let Some(task) = &hint.task
-        && !tasks.contains(task)
-    {
-        report(task, format!("task = \"{task}\""), "the title of one of this lab's tasks");
     }
     for step in &hint.steps {
         let length = step.chars().count();

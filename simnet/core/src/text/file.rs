@@ -192,7 +192,9 @@ fn encoding(probe: &[u8]) -> Result<(&'static Encoding, usize), NotText> {
     // Treat the file as binary only if more than 25% of the examined bytes are zero. Fewer indicate a damaged
     // text file, which the caller's parser reports with a line number.
     if 4 * probe.iter().filter(|byte| **byte == 0).count() > probe.len() {
-        return Err(NotText::Binary("a binary file (or UTF-16 without a byte-order mark)"));
+        return Err(NotText::Binary(
+            "a binary file, or UTF-16 without a byte-order mark (save that as UTF-8)",
+        ));
     }
     Ok((UTF_8, 0))
 }

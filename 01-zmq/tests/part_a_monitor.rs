@@ -36,7 +36,7 @@ fn address(port: u16) -> String {
 
 /// A disconnection reports the number and the address of its connection.
 #[test]
-fn part_a_a_loss_names_the_connection_that_is_lost() {
+fn part_a_monitor_reports_which_connection_was_lost() {
     let mut ledger = Ledger::default();
     let rule = "connections are numbered in order, and a disconnection reports the same number and address";
     expect(rule, vec![Event::Accepted(Connection(1), address(1))], ledger.record(accepted(1, "a")));
@@ -54,7 +54,7 @@ fn part_a_a_loss_names_the_connection_that_is_lost() {
 ///
 /// `zeromq` reports connections and disconnections from different tasks, so they can be reordered.
 #[test]
-fn part_a_a_loss_that_is_told_first_is_not_forgotten() {
+fn part_a_monitor_handles_disconnect_event_before_connect_event() {
     let mut ledger = Ledger::default();
     expect("a disconnection of an unknown peer produces no event yet", vec![], ledger.record(lost("a")));
     let both =
@@ -78,7 +78,7 @@ fn part_a_a_loss_that_is_told_first_is_not_forgotten() {
 ///
 /// The REP socket of `zeromq` reports each disconnection twice.
 #[test]
-fn part_a_an_end_that_is_told_twice_is_one_end() {
+fn part_a_monitor_ignores_a_duplicate_disconnect_event() {
     let mut ledger = Ledger::default();
     ledger.record(accepted(1, "a"));
     let rule = "a duplicate disconnection is reported only once";
@@ -193,7 +193,7 @@ fn check_random_events(seed: u64) {
 ///
 /// A peer reconnects with a fixed identity, and the socket never reported that its old connection closed.
 #[test]
-fn part_a_who_comes_again_under_its_name_is_one_connection() {
+fn part_a_monitor_counts_one_open_connection_per_identity() {
     let mut ledger = Ledger::default();
     ledger.record(accepted(1, "a"));
     let both =
@@ -226,7 +226,7 @@ async fn next(
 
 /// On a real socket with three peers, each event has the right number, address and count.
 #[tokio::test]
-async fn part_a_a_sockets_life_is_told_in_order() {
+async fn part_a_monitor_reports_events_of_a_real_socket_in_order() {
     let mut socket = PullSocket::new();
     let mut events = watch(&mut socket);
     let here = bind(&mut socket, "tcp://127.0.0.1:0").await.unwrap();
@@ -260,7 +260,7 @@ async fn part_a_a_sockets_life_is_told_in_order() {
 
 /// Two peers must be rejected: one that does not speak ZMTP, and one with an incompatible socket type.
 #[tokio::test]
-async fn part_a_who_is_no_peer_is_refused_and_told() {
+async fn part_a_monitor_reports_incompatible_peers_as_refused() {
     let mut socket = PullSocket::new();
     let mut events = watch(&mut socket);
     let here = bind(&mut socket, "tcp://127.0.0.1:0").await.unwrap();

@@ -74,7 +74,7 @@ async fn expect_world(rule: &str, socket: &mut ReqSocket) {
 
 /// `Hello` gets the reply `World`, and any other request gets an error reply.
 #[test]
-fn part_a_hello_is_answered_by_world_and_all_else_by_a_reason() {
+fn part_a_hello_gets_world_and_other_requests_get_an_error() {
     expect("`Hello` is answered with `World`", "World", answer(&[b"Hello"]).as_str());
     let wrong_requests: [&[&[u8]]; 10] = [
         &[b"hello"],
@@ -128,7 +128,7 @@ async fn part_a_each_request_gets_its_reply_over_tcp_and_ipc() {
 
 /// A request with wrong text or extra frames gets a reply too, and the server keeps serving.
 #[tokio::test]
-async fn part_a_a_bad_request_is_answered_and_the_next_one_served() {
+async fn part_a_server_keeps_serving_after_a_malformed_request() {
     let mut server = Server::start("tcp://127.0.0.1:0").await;
     let mut client = client(&server.at).await;
     let mut parts = ZmqMessage::from("Hello");
@@ -149,7 +149,7 @@ async fn part_a_a_bad_request_is_answered_and_the_next_one_served() {
 
 /// A client disconnects before its reply arrives. The server must keep serving the others.
 #[tokio::test]
-async fn part_a_a_client_that_has_gone_stops_nobody() {
+async fn part_a_disconnected_client_does_not_affect_other_clients() {
     let mut server = Server::start("tcp://127.0.0.1:0").await;
     for _ in 0..20 {
         let mut departing = client(&server.at).await;
@@ -188,7 +188,7 @@ async fn check_that_a_failed_reply_is_reported() {
 
 /// Eight concurrent clients get 25 replies each.
 #[tokio::test]
-async fn part_a_many_clients_are_each_answered() {
+async fn part_a_concurrent_clients_all_get_their_replies() {
     let server = Server::start("tcp://127.0.0.1:0").await;
     let clients = (0..8).map(|_| async {
         let mut client = client(&server.at).await;
@@ -205,7 +205,7 @@ async fn part_a_many_clients_are_each_answered() {
 ///
 /// The server accepts requests but never replies.
 #[tokio::test]
-async fn part_a_a_silent_server_is_given_up() {
+async fn part_a_client_times_out_if_the_server_never_replies() {
     let mut silent = RepSocket::new();
     let at = bind(&mut silent, "tcp://127.0.0.1:0").await.unwrap();
     let mut client = client(&at).await;
@@ -225,7 +225,7 @@ async fn part_a_a_silent_server_is_given_up() {
 
 /// An error reply and an unexpected reply cause different errors.
 #[tokio::test]
-async fn part_a_a_reply_that_is_none_is_not_taken_for_one() {
+async fn part_a_client_distinguishes_error_and_unexpected_replies() {
     let mut other = RepSocket::new();
     let at = bind(&mut other, "tcp://127.0.0.1:0").await.unwrap();
     let answering = tokio::spawn(async move {
@@ -288,7 +288,7 @@ async fn check_that_a_closed_connection_is_reported() {
 
 /// Shows a difference from libzmq: without a peer, a REQ fails immediately instead of blocking.
 #[tokio::test]
-async fn part_a_a_req_without_a_peer_fails_at_once() {
+async fn part_a_req_socket_without_a_peer_fails_immediately() {
     let rule = "a REQ without a peer returns the message";
     let mut socket = ReqSocket::new();
     let sent = with_timeout(rule, "the test", "`send` to fail", socket.send(ZmqMessage::from("Hello"))).await;

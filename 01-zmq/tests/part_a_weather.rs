@@ -35,7 +35,7 @@ fn mean(values: &[i32]) -> Average {
 
 /// A report is three integers in their valid ranges, and any other text is rejected.
 #[test]
-fn part_a_a_report_is_three_numbers() {
+fn part_a_weather_report_parses_only_three_valid_integers() {
     for (zip, temperature, humidity) in
         [(1, -80, 10), (10_001, 0, 0), (99_999, 134, 100), (7, -1000, 1), (7, 100_000, 1)]
     {
@@ -72,7 +72,7 @@ fn part_a_a_report_is_three_numbers() {
 
 /// The mean is rounded to the nearest tenth, including negative means, ties and an empty input.
 #[test]
-fn part_a_an_average_is_exact_to_the_tenth() {
+fn part_a_average_is_rounded_to_the_nearest_tenth() {
     for (values, expected) in [
         (&[][..], "none"),
         (&[7], "7.0"),
@@ -109,7 +109,7 @@ fn part_a_an_average_is_exact_to_the_tenth() {
 
 /// A subscription survives encoding and decoding, and malformed ones are rejected.
 #[test]
-fn part_a_a_subscription_is_a_byte_and_a_topic() {
+fn part_a_subscription_survives_encoding_and_decoding() {
     for topic in [&b""[..], b"10001", b"\xff\0", b"\x01\x01", b"\0\0", b" a "] {
         for subscription in [Subscription::Begin(topic.to_vec()), Subscription::End(topic.to_vec())] {
             let bytes = subscription.to_bytes();
@@ -213,7 +213,7 @@ fn pace(subscribers: usize) -> Pace {
 /// The publisher waits for its subscriber, so the subscriber gets the seed's first reports and the average is
 /// known.
 #[tokio::test]
-async fn part_a_the_first_reports_of_a_prefix_are_averaged_over_tcp_and_ipc() {
+async fn part_a_subscriber_averages_matching_reports_over_tcp_and_ipc() {
     let dir = ipc::directory();
     let path = format!("ipc://{}", dir.path().join("weather").display());
     for (at, seed, prefix) in
@@ -247,7 +247,7 @@ async fn part_a_the_first_reports_of_a_prefix_are_averaged_over_tcp_and_ipc() {
 ///
 /// If the publisher started before the second subscription, the late subscriber would miss the first report.
 #[tokio::test]
-async fn part_a_nothing_is_published_before_the_subscribers_are_there() {
+async fn part_a_publisher_waits_for_subscribers_before_publishing() {
     let mut publisher = Publisher::start("tcp://127.0.0.1:0", 7, pace(2)).await;
     let mut early = SubSocket::new();
     connect(&mut early, &publisher.at, TIMEOUT).await.unwrap();
@@ -275,7 +275,7 @@ async fn part_a_nothing_is_published_before_the_subscribers_are_there() {
 
 /// The publisher receives subscriptions at full speed, and survives subscribers that disconnect.
 #[tokio::test]
-async fn part_a_a_publisher_publishes_on_whoever_comes_and_goes() {
+async fn part_a_publisher_continues_while_subscribers_join_and_leave() {
     let mut publisher = Publisher::start("tcp://127.0.0.1:0", 7, pace(0)).await;
     publisher.expect_reports_of_a_faulty_peer().await;
     for round in 0..5 {
@@ -345,7 +345,7 @@ async fn check_that_publishing_ends_with_the_reports() {
 ///
 /// The test acts as the publisher, so it sees the exact subscription and chooses the reports.
 #[tokio::test]
-async fn part_a_a_subscriber_asks_for_its_prefix_and_no_more() {
+async fn part_a_subscriber_subscribes_to_exactly_its_prefix() {
     let mut publisher = XPubSocket::new();
     let at = bind(&mut publisher, "tcp://127.0.0.1:0").await.unwrap();
     let mut socket = SubSocket::new();
@@ -374,7 +374,7 @@ async fn part_a_a_subscriber_asks_for_its_prefix_and_no_more() {
 
 /// A timeout and a malformed report cause different errors.
 #[tokio::test]
-async fn part_a_no_report_and_what_is_none_are_told_apart() {
+async fn part_a_subscriber_distinguishes_timeout_and_malformed_report() {
     let mut publisher = XPubSocket::new();
     let at = bind(&mut publisher, "tcp://127.0.0.1:0").await.unwrap();
     let mut socket = SubSocket::new();

@@ -40,7 +40,7 @@ fn rewrite(from: &str, to: &str) -> Rule {
 
 /// Only the first subscription to a topic and its last unsubscription go upstream.
 #[test]
-fn part_b_a_topic_goes_up_with_the_first_and_is_taken_back_with_the_last() {
+fn part_b_proxy_forwards_first_subscribe_and_last_unsubscribe() {
     let mut subscriptions = Subscriptions::default();
     for (subscription, news) in [
         (begin("a"), true),
@@ -99,7 +99,7 @@ fn check_random_subscriptions(seed: u64) {
 
 /// An unsubscription from an unknown topic is neither forwarded nor counted.
 #[test]
-fn part_b_the_end_of_what_nobody_wants_changes_nothing() {
+fn part_b_unsubscription_from_an_unknown_topic_is_ignored() {
     let mut subscriptions = Subscriptions::default();
     let rule = "an unsubscription from an unknown topic changes nothing";
     expect(rule, None, subscriptions.change(&end("a")));
@@ -119,7 +119,7 @@ fn part_b_the_end_of_what_nobody_wants_changes_nothing() {
 
 /// Messages, bytes and drops are counted by topic, in a table of bounded size.
 #[test]
-fn part_b_what_goes_by_is_counted_by_topic() {
+fn part_b_proxy_counts_messages_bytes_and_drops_by_topic() {
     let mut inspector = Inspector::new(vec![Rule::Drop(b"noise:9".to_vec())]);
     for (message, bytes) in [("temp:70 x", 9), ("temp:71", 7), ("temp", 20), ("noise:90", 8), ("noise:8", 7)]
     {
@@ -154,7 +154,7 @@ fn part_b_what_goes_by_is_counted_by_topic() {
 
 /// The first matching rule decides whether a message is rewritten, dropped or passed.
 #[test]
-fn part_b_the_first_rule_that_fits_decides() {
+fn part_b_first_matching_rule_rewrites_or_drops_a_message() {
     let rules = vec![rewrite("temp:", "t:"), Rule::Drop(b"temp".to_vec()), rewrite("", "all:")];
     for (received, verdict, goes) in [
         ("temp:70", Verdict::Rewritten, "t:70"),
@@ -202,7 +202,7 @@ fn part_b_the_first_rule_that_fits_decides() {
 
 /// Checks every message and subscription of up to three letters, under six rewrite rules.
 #[test]
-fn part_b_whoever_gets_a_rewritten_message_has_it_subscribed_upstream() {
+fn part_b_rewrite_rules_add_the_needed_upstream_subscriptions() {
     let words: Vec<String> = (0..=3_u32)
         .flat_map(|length| (0..1 << length).map(move |bits: u32| (length, bits)))
         .map(|(length, bits)| {
@@ -273,7 +273,7 @@ fn subscriber(subscriptions: &[Subscription]) -> Vec<u8> {
 
 /// However a subscriber's bytes are split, each of its subscriptions is canceled once, and no other subscriber's is.
 #[test]
-fn part_b_who_has_gone_leaves_no_subscription_behind() {
+fn part_b_disconnect_cancels_each_subscription_exactly_once() {
     let long = [b'x'; 300];
     let stream =
         subscriber(&[begin("a"), begin("b"), begin("a"), begin(long), end("b"), end("c"), begin("")]);
@@ -320,7 +320,7 @@ fn part_b_who_has_gone_leaves_no_subscription_behind() {
 
 /// Oversized frames, reserved flags, messages before the handshake and too many subscriptions are rejected.
 #[test]
-fn part_b_hostile_bytes_do_not_pass() {
+fn part_b_oversized_and_invalid_subscriber_frames_are_rejected() {
     let after = |bytes: &[u8]| {
         let mut gate = Gate::default();
         gate.pass(&subscriber(&[])).unwrap();
@@ -466,7 +466,7 @@ async fn expect_publication(subscriber: &mut SubSocket, expected: &str) {
 
 /// For two subscribers to a topic, a publisher receives one subscription, and one unsubscription at the end.
 #[tokio::test]
-async fn part_b_publishers_hear_of_a_topic_once_and_of_its_end() {
+async fn part_b_publisher_gets_one_subscription_for_two_subscribers() {
     let mut test_proxy = TestProxy::start(vec![]).await;
     let mut publisher = test_proxy.publisher().await;
     let mut first = test_proxy.subscriber(&["a"]).await;
@@ -494,7 +494,7 @@ async fn part_b_publishers_hear_of_a_topic_once_and_of_its_end() {
 /// Subscribers disconnect without unsubscribing, one of them in the middle of a frame. Their topics must be
 /// unsubscribed upstream.
 #[tokio::test]
-async fn part_b_a_subscriber_that_vanishes_is_unsubscribed() {
+async fn part_b_proxy_unsubscribes_a_disconnected_subscriber() {
     let mut test_proxy = TestProxy::start(vec![]).await;
     let mut publisher = test_proxy.publisher().await;
     for round in 0..3 {
@@ -514,7 +514,7 @@ async fn part_b_a_subscriber_that_vanishes_is_unsubscribed() {
 
 /// A publisher that connects late receives the current subscriptions.
 #[tokio::test]
-async fn part_b_a_publisher_that_comes_late_hears_what_is_wanted() {
+async fn part_b_late_publisher_receives_the_current_subscriptions() {
     let mut test_proxy = TestProxy::start(vec![]).await;
     let mut wants = test_proxy.subscriber(&["a", "b"]).await;
     test_proxy.next_event().await;
@@ -532,7 +532,7 @@ async fn part_b_a_publisher_that_comes_late_hears_what_is_wanted() {
 
 /// With three publishers and three subscribers over Unix sockets, each subscriber receives all matching messages.
 #[tokio::test]
-async fn part_b_each_gets_what_it_wants_of_what_everybody_publishes() {
+async fn part_b_proxy_delivers_matching_messages_of_all_publishers() {
     let dir = ipc::directory();
     let path = |name: &str| format!("ipc://{}", dir.path().join(name).display());
     let mut test_proxy = TestProxy::start_at(&path("up"), &path("down"), vec![]).await;
@@ -581,7 +581,7 @@ async fn part_b_each_gets_what_it_wants_of_what_everybody_publishes() {
 
 /// Rewriting and dropping work over real sockets.
 #[tokio::test]
-async fn part_b_what_is_rewritten_reaches_whoever_wants_it_then() {
+async fn part_b_proxy_rewrites_and_drops_messages_over_real_sockets() {
     let test_proxy = TestProxy::start(vec![rewrite("temp:", "t/"), Rule::Drop(b"noise".to_vec())]).await;
     let mut publisher = test_proxy.publisher().await;
     let mut wants = test_proxy.subscriber(&["t/7"]).await;
@@ -656,7 +656,7 @@ async fn check_that_every_message_and_error_is_reported() {
 
 /// Peers at both ends send invalid bytes or disconnect. The other peers must be unaffected.
 #[tokio::test]
-async fn part_b_strangers_stop_nobody() {
+async fn part_b_invalid_zmtp_closes_only_the_offending_connection() {
     let mut test_proxy = TestProxy::start(vec![]).await;
     let mut publisher = test_proxy.publisher().await;
     let mut wants = test_proxy.subscriber(&["a"]).await;

@@ -53,7 +53,7 @@ impl Upcalls for Application {
 
 /// A reading survives formatting and parsing, and malformed text is rejected.
 #[test]
-fn part_b_a_reading_is_a_topic_and_a_station() {
+fn part_b_reading_survives_formatting_and_parsing() {
     for written in [reading("temp", 70, "s1"), reading("pressure", 0, "x"), reading("é", u32::MAX, "s:1")] {
         expect(
             "parsing a formatted reading returns the same reading",
@@ -87,7 +87,7 @@ fn part_b_a_reading_is_a_topic_and_a_station() {
 
 /// A subscription to 7 also matches 70 to 79, unless it is exact.
 #[test]
-fn part_b_a_value_is_a_beginning_unless_it_is_meant_exactly() {
+fn part_b_subscription_matches_by_prefix_unless_it_is_exact() {
     let check = |exactly, value, received: u32, should_match: bool| {
         let topic = Wanted { name: "temp".to_string(), value, exactly }.topic();
         let text = reading("temp", received, "s1").to_string();
@@ -122,7 +122,7 @@ fn part_b_a_value_is_a_beginning_unless_it_is_meant_exactly() {
 
 /// Each quantity has its own upcall, and anything else goes to `unexpected`.
 #[test]
-fn part_b_the_application_is_called_with_what_has_come() {
+fn part_b_each_reading_is_dispatched_to_its_own_upcall() {
     let mut application = Application::default();
     for (quantity, name) in Quantity::ALL.into_iter().zip(["temp", "pressure", "humidity"]) {
         call(&mut application, quantity, name, &format!("{name}:7 s1"));
@@ -171,7 +171,7 @@ impl SocketRecv for FakeSocket {
 
 /// Four sockets, two of them always busy, are served round-robin, and no message is lost.
 #[tokio::test]
-async fn part_b_a_busy_socket_keeps_no_other_waiting() {
+async fn part_b_poller_does_not_let_a_busy_socket_starve_others() {
     let has = |count| FakeSocket(std::iter::repeat_n("x", count).collect());
     let mut sockets = [has(100), has(0), has(100), has(1)];
     let mut poller = Poller::default();
@@ -268,7 +268,7 @@ async fn next_subscription(station: &mut XPubSocket) -> ZmqMessage {
 ///
 /// The test acts as two stations, so it sees their subscriptions and chooses their readings.
 #[tokio::test]
-async fn part_b_readings_of_all_stations_reach_their_calls() {
+async fn part_b_readings_of_all_stations_reach_their_upcalls() {
     for exactly in [false, true] {
         let wanted = wanted(exactly);
         let mut stations = [XPubSocket::new(), XPubSocket::new()];
@@ -316,7 +316,7 @@ async fn part_b_readings_of_all_stations_reach_their_calls() {
 
 /// A timeout is an error, a malformed reading causes an upcall, and the next reading is delivered.
 #[tokio::test]
-async fn part_b_silence_and_strange_readings_are_told() {
+async fn part_b_subscriber_reports_timeouts_and_malformed_readings() {
     let wanted = wanted(false);
     let mut station = XPubSocket::new();
     let at = bind(&mut station, "tcp://127.0.0.1:0").await.unwrap();

@@ -24,7 +24,7 @@ use zmq::pipeline::worker::{Worked, work};
 
 /// The best speedup is the smaller of the number of workers and the total cost divided by the longest task.
 #[test]
-fn part_c_the_best_speed_up_is_bounded_by_workers_and_by_the_longest_task() {
+fn part_c_best_speedup_is_bounded_by_workers_and_longest_task() {
     for (total_ms, longest_ms, workers, hundredths) in [
         (5000, 100, 4, 400),
         (5000, 100, 80, 5000),
@@ -48,7 +48,7 @@ fn part_c_the_best_speed_up_is_bounded_by_workers_and_by_the_longest_task() {
 
 /// For 200 seeds and 1 to 10 workers, the busiest worker must not have much more work than the others.
 #[test]
-fn part_c_every_worker_gets_as_much_to_do() {
+fn part_c_task_order_balances_the_load_across_workers() {
     for seed in 0..200 {
         for workers in 1..=10 {
             let batch = tasks(seed, 100, 100);
@@ -118,7 +118,7 @@ fn check_a_small_batch(count: u32) {
 
 /// The pipeline's messages survive formatting and parsing.
 #[test]
-fn part_c_a_message_is_read_as_it_was_written() {
+fn part_c_pipeline_messages_survive_formatting_and_parsing() {
     let done = Message::Done { batch: 7, id: 3, worker: "w1".to_string() };
     let begin = Message::Begin { batch: 7, tasks: 100, workers: 4, total_ms: 5000, longest_ms: 99 };
     for message in [done, begin, Message::Task { batch: 7, id: 0, ms: 1 }, Message::End { batch: u64::MAX }] {
@@ -136,7 +136,7 @@ fn part_c_a_message_is_read_as_it_was_written() {
 
 /// The barrier counts the workers that are connected at the same time, each once.
 #[test]
-fn part_c_a_worker_that_has_gone_does_not_count() {
+fn part_c_barrier_does_not_count_disconnected_workers() {
     let accepted = |number| Event::Accepted(Connection(number), "there".to_string());
     let gone = |number| Event::Disconnected(Connection(number), "there".to_string());
     let mut barrier = Barrier::new(2);
@@ -174,7 +174,7 @@ fn done(batch: u64, id: u32, worker: &str) -> Message {
 
 /// Duplicates, unknown tasks and results of other batches are ignored, and the report is correct.
 #[test]
-fn part_c_each_task_counts_once() {
+fn part_c_sink_ignores_duplicate_and_unknown_results() {
     let mut batch = Batch::default();
     for (now, message, step) in [
         (1000, begin(7, 3), Step::Begun),
@@ -211,7 +211,7 @@ fn part_c_each_task_counts_once() {
 
 /// Any peer can announce any number, which must cause neither a large allocation nor a panic.
 #[test]
-fn part_c_a_number_that_a_stranger_announces_is_not_believed() {
+fn part_c_huge_announced_batch_causes_no_allocation_or_panic() {
     let mut batch = Batch::default();
     let rule = "a task count or ID above the limit is ignored";
     expect(rule, Step::PassedOver, batch.take(&begin(1, u32::MAX), 0));
@@ -235,7 +235,7 @@ fn part_c_a_number_that_a_stranger_announces_is_not_believed() {
 ///
 /// The source and the workers use different connections, so their messages can arrive in any order.
 #[test]
-fn part_c_a_result_may_overtake_the_beginning() {
+fn part_c_sink_counts_a_result_that_arrives_before_begin() {
     let mut batch = Batch::default();
     for (now, message, step) in [
         (1000, done(7, 1, "a"), Step::Result),
@@ -328,7 +328,7 @@ async fn run(at: (&str, &str), workers: u32, batch: Vec<Task>) -> (Report, Vec<W
 
 /// The speedup of 4 workers over TCP, and of 8 over Unix sockets, is within 15% of the best possible.
 #[tokio::test]
-async fn part_c_workers_are_as_many_times_faster_as_they_are_over_tcp_and_ipc() {
+async fn part_c_speedup_is_near_the_best_over_tcp_and_ipc() {
     use_stepped_clock();
     let dir = ipc::directory();
     let path = |name: &str| format!("ipc://{}", dir.path().join(name).display());
@@ -355,7 +355,7 @@ async fn part_c_workers_are_as_many_times_faster_as_they_are_over_tcp_and_ipc() 
 
 /// With one long task among short ones, more workers cannot shorten the batch.
 #[tokio::test]
-async fn part_c_the_longest_task_is_the_limit() {
+async fn part_c_speedup_is_limited_by_the_longest_task() {
     use_stepped_clock();
     let batch: Vec<Task> = (0..9).map(|id| Task { id, ms: if id == 4 { 300 } else { 10 } }).collect();
     let at = "tcp://127.0.0.1:0";
@@ -436,7 +436,7 @@ async fn check_that_the_sink_gets_begin_first() {
 
 /// The source times out with one of two workers, and starts with both.
 #[tokio::test]
-async fn part_c_no_task_is_dealt_before_all_workers_are_there() {
+async fn part_c_source_waits_for_all_workers_before_sending_tasks() {
     let mut to_workers = PushSocket::new();
     let mut events = watch(&mut to_workers);
     let at = bind(&mut to_workers, "tcp://127.0.0.1:0").await.unwrap();
@@ -461,7 +461,7 @@ async fn part_c_no_task_is_dealt_before_all_workers_are_there() {
 ///
 /// The sink receives nothing at first, and then too few results and a malformed one.
 #[tokio::test]
-async fn part_c_a_sink_says_what_is_missing() {
+async fn part_c_sink_times_out_and_reports_the_missing_results() {
     use_stepped_clock();
     let Ends { mut to_sink, mut results, at, .. } = ends("tcp://127.0.0.1:0", "tcp://127.0.0.1:0").await;
     let timeout = Duration::from_millis(50);
@@ -494,7 +494,7 @@ async fn part_c_a_sink_says_what_is_missing() {
 /// Shows how `zeromq` behaves: a PUSH sends round-robin in connection order, regardless of the messages'
 /// content.
 #[tokio::test]
-async fn part_c_a_push_deals_blindly() {
+async fn part_c_push_socket_sends_strictly_round_robin() {
     let Ends { mut to_workers, at, .. } = ends("tcp://127.0.0.1:0", "tcp://127.0.0.1:0").await;
     let mut events = watch(&mut to_workers);
     let mut pulls = Vec::new();

@@ -70,7 +70,7 @@ async fn raw_server(tasks: &mut Tasks, broker: &str) -> DealerSocket {
 
 /// A full queue returns the item and drops nothing.
 #[test]
-fn part_d_a_queue_refuses_what_has_no_room() {
+fn part_d_full_queue_returns_the_item_and_drops_nothing() {
     let mut queue = Queue::new(2);
     expect("a push below the limit succeeds", Ok(()), queue.push("a"));
     expect("a push below the limit succeeds", Ok(()), queue.push("b"));
@@ -100,7 +100,7 @@ fn part_d_a_queue_refuses_what_has_no_room() {
 
 /// Requests are queued up to the limit while no server is connected, and then sent in order.
 #[test]
-fn part_d_requests_wait_for_a_server_and_no_more_than_may() {
+fn part_d_broker_queues_requests_up_to_its_limit() {
     let mut flow = Flow::new(2);
     let first = frames_of(&["id", "1", "", "a"]);
     let second = frames_of(&["id", "2", "", "b"]);
@@ -151,7 +151,7 @@ fn check_requests_with_two_servers() {
 
 /// A reply is matched by its request number, and duplicate, unknown and malformed replies are ignored.
 #[test]
-fn part_d_a_reply_is_matched_by_its_number() {
+fn part_d_client_matches_replies_by_request_number() {
     let mut unanswered = Unanswered::default();
     let numbers = ["a", "b", "c"].map(|text| unanswered.ask(frames_of(&[text])));
     expect("requests are numbered from 1", [1, 2, 3], numbers);
@@ -194,7 +194,7 @@ fn part_d_a_reply_is_matched_by_its_number() {
 
 /// Two clients with 50 requests in flight each get every reply once from three servers, in any order.
 #[test]
-fn part_d_many_requests_of_two_clients_are_each_answered_once() {
+fn part_d_concurrent_requests_of_two_clients_are_answered_once() {
     run_test(async {
         let mut tasks = Tasks::new();
         let at = broker(&mut tasks, ANY_PORT, ANY_PORT, 1000).await;
@@ -229,7 +229,7 @@ fn part_d_many_requests_of_two_clients_are_each_answered_once() {
 
 /// Twenty replies that arrive twice and in reverse order are matched correctly.
 #[test]
-fn part_d_replies_in_the_opposite_order_find_their_requests() {
+fn part_d_reordered_and_duplicate_replies_match_their_requests() {
     run_test(async {
         let mut tasks = Tasks::new();
         let at = broker(&mut tasks, ANY_PORT, ANY_PORT, 1000).await;
@@ -265,7 +265,7 @@ fn part_d_replies_in_the_opposite_order_find_their_requests() {
 /// A DEALER without a peer fails immediately, so the broker must queue requests, and stop reading when the
 /// queue is full.
 #[test]
-fn part_d_without_a_server_requests_wait_at_the_client() {
+fn part_d_broker_stops_reading_when_its_queue_is_full() {
     run_test(async {
         let mut tasks = Tasks::new();
         let mut at = broker(&mut tasks, ANY_PORT, ANY_PORT, 5).await;
@@ -285,7 +285,7 @@ fn part_d_without_a_server_requests_wait_at_the_client() {
 
 /// A client without replies times out, and reports how many requests are unanswered.
 #[test]
-fn part_d_a_client_of_a_silent_broker_says_what_it_waits_for() {
+fn part_d_client_timeout_reports_the_unanswered_requests() {
     run_test(async {
         let mut tasks = Tasks::new();
         let at = broker(&mut tasks, ANY_PORT, ANY_PORT, 5).await;
@@ -309,7 +309,7 @@ fn part_d_a_client_of_a_silent_broker_says_what_it_waits_for() {
 /// The broker crashes while a server holds all requests without answering. A new broker starts on the same
 /// endpoints.
 #[test]
-fn part_d_a_broker_that_comes_back_is_asked_again() {
+fn part_d_client_resends_requests_after_the_broker_restarts() {
     run_test(async {
         let mut tasks = Tasks::new();
         let mut first_incarnation = Tasks::new();

@@ -40,7 +40,7 @@ async fn router() -> (RouterSocket, String) {
 
 /// The number of tries is bounded, and each try sends the same frames.
 #[test]
-fn part_d_a_request_is_tried_so_often_and_no_more() {
+fn part_d_lazy_pirate_limits_the_number_of_tries() {
     let mut attempts = Attempts::new(7, "hello", 3);
     for _ in 0..3 {
         let rule = "each try sends the same frames: the request number, then the text";
@@ -57,7 +57,7 @@ fn part_d_a_request_is_tried_so_often_and_no_more() {
 
 /// A reply with another number, or a malformed one, does not answer the request.
 #[test]
-fn part_d_only_its_own_reply_answers_a_request() {
+fn part_d_lazy_pirate_ignores_a_reply_with_another_number() {
     let attempts = Attempts::new(7, "hello", 3);
     for (reply, verdict) in [
         (frames_of(&["7", "world"]), Verdict::Answer("world".to_string())),
@@ -86,7 +86,7 @@ fn part_d_only_its_own_reply_answers_a_request() {
 /// Demonstrates the problem: without request numbers, a client that reuses its socket after a timeout
 /// mistakes the late reply for the next one.
 #[test]
-fn part_d_without_numbers_every_later_reply_is_the_wrong_one() {
+fn part_d_unnumbered_late_reply_is_mistaken_for_the_next_one() {
     run_test(async {
         let (mut server, endpoint) = router().await;
         let mut client = DealerSocket::new();
@@ -125,7 +125,7 @@ fn part_d_without_numbers_every_later_reply_is_the_wrong_one() {
 
 /// Each retry uses a new socket, and a stale reply is ignored.
 #[test]
-fn part_d_a_late_reply_is_never_taken_for_another() {
+fn part_d_lazy_pirate_retries_on_new_socket_ignoring_late_reply() {
     run_test(async {
         use_stepped_clock();
         let (mut server, endpoint) = router().await;
@@ -247,7 +247,7 @@ async fn check_the_events_of_two_requests() {
 
 /// Every request is answered by a server that crashes after every second reply.
 #[test]
-fn part_d_a_server_that_dies_and_returns_is_asked_until_it_answers() {
+fn part_d_lazy_pirate_gets_every_reply_despite_server_crashes() {
     run_test(async {
         use_stepped_clock();
         let mut tasks = Tasks::new();
@@ -296,7 +296,7 @@ fn part_d_a_server_that_dies_and_returns_is_asked_until_it_answers() {
 
 /// After its last try, the client fails with a one-line error and sends nothing more.
 #[test]
-fn part_d_a_client_gives_up_and_says_so_in_one_line() {
+fn part_d_lazy_pirate_fails_with_an_error_after_its_last_try() {
     run_test(async {
         use_stepped_clock();
         let (mut server, endpoint) = router().await;
@@ -496,7 +496,7 @@ fn run_until(heart: &mut Heart, to: Duration) -> Vec<(Duration, Act)> {
 
 /// A silent peer is presumed dead once, after exactly interval × liveness, and its return is noticed.
 #[test]
-fn part_d_who_is_silent_is_found_after_interval_times_liveness() {
+fn part_d_silent_peer_is_dead_after_interval_times_liveness() {
     let mut heart = Heart::new(PACE, Duration::ZERO);
     expect_that(
         "`heard` returns false for a peer that was presumed alive",
@@ -550,7 +550,7 @@ fn part_d_who_is_silent_is_found_after_interval_times_liveness() {
 
 /// Heartbeats go to a silent peer too, and sending does not count as a sign of the peer's life.
 #[test]
-fn part_d_a_beat_goes_out_every_interval_unless_something_else_did() {
+fn part_d_heartbeat_is_sent_after_an_interval_without_sends() {
     let mut heart = Heart::new(PACE, Duration::ZERO);
     let beats = |done: Vec<(Duration, Act)>| -> Vec<Duration> {
         done.into_iter().filter(|(_, act)| *act == Act::Beat).map(|(at, _)| at).collect()
@@ -586,7 +586,7 @@ fn part_d_a_beat_goes_out_every_interval_unless_something_else_did() {
 
 /// After a pause of 50 intervals, only one is counted.
 #[test]
-fn part_d_who_was_asleep_does_not_blame_the_other() {
+fn part_d_local_pause_counts_as_only_one_missed_heartbeat() {
     let mut heart = Heart::new(PACE, Duration::ZERO);
     heart.wake(Duration::ZERO);
     let acts = heart.wake(ms(5000));
@@ -613,7 +613,7 @@ fn part_d_who_was_asleep_does_not_blame_the_other() {
 ///
 /// Simulates two detectors in virtual time. The network first adds jitter, and then partitions them.
 #[test]
-fn part_d_jitter_is_no_alarm_and_a_cut_is_found_in_time() {
+fn part_d_heartbeats_tolerate_jitter_and_detect_a_partition() {
     let longest = PACE.interval * (PACE.liveness - 1);
     let bound = PACE.interval * PACE.liveness;
     let cut = ms(20_000);
@@ -676,7 +676,7 @@ fn part_d_jitter_is_no_alarm_and_a_cut_is_found_in_time() {
 ///
 /// The connection stays open but the peer is silent, which only the heartbeat count can detect.
 #[test]
-fn part_d_a_peer_that_hangs_is_found_and_found_again() {
+fn part_d_heartbeats_detect_a_hung_peer_and_its_return() {
     run_test(async {
         use_stepped_clock();
         let mut tasks = Tasks::new();

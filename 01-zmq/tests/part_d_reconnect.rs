@@ -57,7 +57,7 @@ async fn receive(server: &mut RouterSocket) -> ZmqMessage {
 
 /// A dealer reports a disconnection, returns an unsent message and reconnects, even if calls of `recv` are canceled.
 #[test]
-fn part_d_a_dealer_gives_back_what_it_cannot_hand_over() {
+fn part_d_dealer_returns_unsent_message_and_reconnects() {
     run_test(async {
         let (mut server, endpoint) = router(ANY_PORT).await;
         let mut dealer =
@@ -243,7 +243,7 @@ async fn check_that_reconnecting_has_no_timeout() {
 
 /// At-least-once delivery: a client that keeps its unanswered requests loses none in a server restart.
 #[test]
-fn part_d_what_is_not_answered_is_sent_again_to_the_next_server() {
+fn part_d_unanswered_requests_are_resent_after_a_server_crash() {
     run_test(async {
         let (mut server, endpoint) = router(ANY_PORT).await;
         let mut dealer =

@@ -71,7 +71,7 @@ fn counts(expected: &[(&str, u64)]) -> BTreeMap<String, u64> {
 
 /// The return addresses precede the first empty frame, and a message without one is rejected.
 #[test]
-fn part_d_an_envelope_is_opened_at_its_first_empty_frame() {
+fn part_d_envelope_is_split_at_the_first_empty_frame() {
     for (message, path, body) in [
         (&["", "hello"][..], &[][..], &["hello"][..]),
         (&["tier", "client", "", "a", "", "b"], &["tier", "client"], &["a", "", "b"]),
@@ -93,7 +93,7 @@ fn part_d_an_envelope_is_opened_at_its_first_empty_frame() {
 
 /// Servers get equal shares, an unavailable one is skipped, and it is selected again when it returns.
 #[test]
-fn part_d_turns_are_exactly_even() {
+fn part_d_round_robin_is_even_and_skips_unavailable_servers() {
     for count in 1..6 {
         let mut round = RoundRobin::new(count);
         let mut turns = vec![0; count];
@@ -163,7 +163,7 @@ fn check_random_outages(count: usize) {
 
 /// A tier replies or forwards with unchanged return addresses, and refuses malformed requests.
 #[test]
-fn part_d_a_tier_puts_its_name_before_the_text_and_keeps_the_way_back() {
+fn part_d_tier_prepends_its_name_and_keeps_return_addresses() {
     let asked = frames_of(&["id2", "id1", "", "tier1.1->C1 request# 7"]);
     let tagged = frames_of(&["id2", "id1", "", "tier2.1->tier1.1->C1 request# 7"]);
     let rule = "the last tier replies with all return addresses unchanged";
@@ -213,7 +213,7 @@ fn part_d_a_tier_puts_its_name_before_the_text_and_keeps_the_way_back() {
 
 /// Two separate chains of tiers forward to the same last tier (case 1 of Vanderbilt's CS 6381 assignment).
 #[test]
-fn part_d_two_chains_share_their_last_tier() {
+fn part_d_each_tier_of_a_chain_prepends_its_name() {
     run_test(async {
         let mut tasks = Tasks::new();
         let last = start(&mut tasks, "tier3.1", &[]).await;
@@ -232,7 +232,7 @@ fn part_d_two_chains_share_their_last_tier() {
 
 /// A middle tier balances the load over three servers of the last tier.
 #[test]
-fn part_d_a_shared_tier_takes_turns_among_the_next() {
+fn part_d_shared_tier_balances_requests_over_the_next_tier() {
     run_test(async {
         let mut tasks = Tasks::new();
         let mut last = Vec::new();
@@ -250,7 +250,7 @@ fn part_d_a_shared_tier_takes_turns_among_the_next() {
 
 /// The client balances the load over two servers of the first tier.
 #[test]
-fn part_d_a_client_takes_turns_among_first_tiers() {
+fn part_d_client_balances_requests_over_the_first_tier() {
     run_test(async {
         let mut tasks = Tasks::new();
         let last = start(&mut tasks, "tier2", &[]).await;
@@ -270,7 +270,7 @@ fn part_d_a_client_takes_turns_among_first_tiers() {
 /// The next tier holds both requests, and answers the second first. A tier built from REP and REQ would block
 /// after the first.
 #[test]
-fn part_d_a_second_request_does_not_wait_for_the_first_reply() {
+fn part_d_tier_handles_two_requests_in_flight_at_once() {
     run_test(async {
         let mut tasks = Tasks::new();
         let mut behind = RouterSocket::new();
@@ -302,7 +302,7 @@ fn part_d_a_second_request_does_not_wait_for_the_first_reply() {
 
 /// A malformed request is refused, and the tier keeps serving.
 #[test]
-fn part_d_a_request_that_is_none_costs_nobody_else_anything() {
+fn part_d_tier_refuses_a_malformed_request_and_keeps_serving() {
     run_test(async {
         let mut tasks = Tasks::new();
         let (endpoint, mut events) = tier(&mut tasks, settings("tier", &[])).await;
@@ -334,7 +334,7 @@ fn part_d_a_request_that_is_none_costs_nobody_else_anything() {
 
 /// A server that has crashed gets no requests until it has restarted.
 #[test]
-fn part_d_a_tier_that_is_lost_is_passed_over_until_it_returns() {
+fn part_d_crashed_server_gets_no_requests_until_it_restarts() {
     run_test(async {
         let mut tasks = Tasks::new();
         let mut first_incarnation = Tasks::new();
@@ -370,7 +370,7 @@ fn part_d_a_tier_that_is_lost_is_passed_over_until_it_returns() {
 /// A client sends without limit, and the next tier answers nothing. A tier that kept reading would run out of
 /// memory, or deadlock on its full channels.
 #[test]
-fn part_d_a_tier_takes_in_no_more_than_it_can_hold() {
+fn part_d_tier_limits_the_number_of_requests_in_flight() {
     const HELD: usize = 1000;
     run_test(async {
         let mut tasks = Tasks::new();
@@ -410,7 +410,7 @@ fn part_d_a_tier_takes_in_no_more_than_it_can_hold() {
 
 /// A client that gets no reply or cannot connect fails with a one-line error.
 #[test]
-fn part_d_a_reply_that_does_not_come_is_not_waited_for_for_ever() {
+fn part_d_client_fails_with_an_error_if_no_reply_arrives() {
     run_test(async {
         let mut behind = RouterSocket::new();
         let endpoint = endpoint::bind(&mut behind, ANY_PORT).await.unwrap();

@@ -38,7 +38,7 @@ async fn join(endpoint: &str, topics: &[String]) -> Result<Subscriber, Subscribe
 /// Demonstrates the slow joiner problem: messages that are published before a subscription arrives are lost.
 /// The subscriber has connected, but the test delays its subscription.
 #[test]
-fn part_e_a_publisher_that_begins_at_once_is_not_heard() {
+fn part_e_slow_joiner_misses_messages_published_too_early() {
     run_test(async {
         let mut publisher = PubSocket::new();
         let endpoint = endpoint::bind(&mut publisher, ANY_PORT).await.unwrap();
@@ -70,7 +70,7 @@ fn part_e_a_publisher_that_begins_at_once_is_not_heard() {
 
 /// The publisher distinguishes a join from an ordinary subscription, an unsubscription and a malformed frame.
 #[test]
-fn part_e_a_gate_welcomes_who_has_subscribed_last_to_its_own() {
+fn part_e_gate_distinguishes_a_join_from_other_subscriptions() {
     let mut gate = Gate::default();
     for (frame, welcome, joined, why) in [
         (&b"\x01temperature"[..], None, 0, "a subscription to an application topic is not a join"),
@@ -95,7 +95,7 @@ fn part_e_a_gate_welcomes_who_has_subscribed_last_to_its_own() {
 
 /// A subscriber has not joined until its join topic arrives, and then receives every message.
 #[test]
-fn part_e_nothing_is_published_before_all_have_joined() {
+fn part_e_publisher_waits_until_all_subscribers_have_joined() {
     run_test(async {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
         publisher.patience = SHORT_TIMEOUT;
@@ -136,7 +136,7 @@ fn part_e_nothing_is_published_before_all_have_joined() {
 /// The publisher is already running, so publications arrive before the subscription is confirmed. The
 /// subscriber must keep them.
 #[test]
-fn part_e_what_comes_before_the_welcome_is_kept() {
+fn part_e_subscriber_keeps_messages_received_before_the_welcome() {
     run_test(async {
         let (listener, endpoint) = raw::listen().await;
         let publish = async {
@@ -239,7 +239,7 @@ async fn check_joining_with(topics: &[&str]) {
 
 /// Joining a plain PUB, which sends no welcome, times out, even while other messages arrive.
 #[test]
-fn part_e_a_publisher_that_does_not_confirm_is_not_waited_for_for_ever() {
+fn part_e_join_times_out_if_the_publisher_sends_no_welcome() {
     run_test(async {
         let mut publisher = PubSocket::new();
         let endpoint = endpoint::bind(&mut publisher, ANY_PORT).await.unwrap();
@@ -304,7 +304,7 @@ async fn check_that_other_messages_do_not_extend_the_wait() {
 
 /// Subscribers join a publisher that never pauses. Their messages must have no gaps.
 #[test]
-fn part_e_who_joins_a_running_publisher_misses_nothing_from_then_on() {
+fn part_e_subscriber_joining_a_running_publisher_sees_no_gaps() {
     run_test(async {
         let mut tasks = Tasks::new();
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
@@ -374,7 +374,7 @@ fn tries() -> u64 {
 
 /// 200 startups with three subscribers each lose no message.
 #[test]
-fn part_e_the_first_message_is_never_lost() {
+fn part_e_first_message_after_joining_is_never_lost() {
     let dir = ipc::directory();
     start_ups(tries(), |number| {
         // Use TCP for only half of them, because each TCP connection leaves a port in TIME_WAIT for a minute.

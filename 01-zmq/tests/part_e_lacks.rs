@@ -75,7 +75,7 @@ async fn pinged<S: Socket + SocketRecv>(kind: &str) -> (String, S, Raw) {
 ///
 /// A libzmq peer with `ZMQ_HEARTBEAT_IVL` sends PING commands, but `zeromq` supports only READY.
 #[test]
-fn part_e_a_heartbeat_of_libzmq_ends_the_connection() {
+fn part_e_libzmq_ping_breaks_pull_router_and_rep_sockets() {
     run_test(async {
         let (got, ..) = pinged::<PullSocket>("PUSH").await;
         expect(
@@ -111,7 +111,7 @@ async fn hangs_up<S: Socket + SocketRecv>(kind: &str, within: Duration) -> &'sta
 
 /// Dropping a ROUTER closes its connections, but dropping a PULL does not.
 #[test]
-fn part_e_a_pull_that_is_dropped_keeps_its_connections() {
+fn part_e_dropped_pull_socket_keeps_its_connections_open() {
     run_test(async {
         let router = hangs_up::<RouterSocket>("DEALER", TIMEOUT / 2).await;
         expect("dropping a ROUTER closes its connections", "closed", router);
@@ -122,7 +122,7 @@ fn part_e_a_pull_that_is_dropped_keeps_its_connections() {
 
 /// Without a peer, PUSH, DEALER and REQ return the message in an error.
 #[test]
-fn part_e_without_a_peer_a_send_fails_at_once() {
+fn part_e_send_without_a_peer_fails_immediately() {
     run_test(async {
         let mut results = Vec::new();
         results.push(PushSocket::new().send("a".into()).await);
@@ -173,7 +173,7 @@ fn part_e_connect_waits_for_the_handshake() {
 
 /// Sending to an unknown identity is an error on a ROUTER.
 #[test]
-fn part_e_a_router_says_when_it_knows_nobody_of_that_name() {
+fn part_e_router_send_to_an_unknown_identity_is_an_error() {
     run_test(async {
         let (mut router, _) = bound::<RouterSocket>().await;
         let sent = router.send(message(vec![b"nobody".to_vec(), Vec::new(), b"a".to_vec()])).await;
@@ -191,7 +191,7 @@ fn part_e_a_router_says_when_it_knows_nobody_of_that_name() {
 /// A SUB subscribes to a new topic while it is still sending its earlier subscriptions to a slow new
 /// publisher.
 #[test]
-fn part_e_a_subscription_passes_over_who_is_joining() {
+fn part_e_connecting_publisher_misses_a_subscription() {
     run_test(async {
         let mut subscriber = SubSocket::new();
         // A 32 MiB topic does not fit in the kernel's buffers, so sending it to a peer that does not read
@@ -227,7 +227,7 @@ fn part_e_a_subscription_passes_over_who_is_joining() {
 /// A PUB never blocks. Its high-water mark of 100,000 messages applies before they are distributed to
 /// subscribers.
 #[test]
-fn part_e_a_burst_is_lost_beyond_what_the_queue_holds() {
+fn part_e_pub_drops_a_burst_beyond_its_queue_limit() {
     const QUEUE: usize = 100_000;
     run_test(async {
         let (mut publisher, endpoint) = bound::<PubSocket>().await;
@@ -265,7 +265,7 @@ fn part_e_a_burst_is_lost_beyond_what_the_queue_holds() {
 
 /// A PUB that is dropped right after ten sends delivers none of them.
 #[test]
-fn part_e_a_publisher_dropped_after_a_burst_has_published_nothing() {
+fn part_e_dropping_a_pub_socket_discards_its_queued_messages() {
     run_test(async {
         let (mut publisher, endpoint) = bound::<PubSocket>().await;
         let mut subscriber = Raw::connect(&endpoint).await;
@@ -291,7 +291,7 @@ fn part_e_a_publisher_dropped_after_a_burst_has_published_nothing() {
 
 /// Only SUB and XSUB reconnect. This shows how PUSH and REQ notice a disconnection.
 #[test]
-fn part_e_a_server_that_has_gone_is_noticed_late_or_never() {
+fn part_e_push_and_req_notice_a_disconnect_late_or_never() {
     run_test(async {
         // A PUSH never reads, so its first send after the disconnection appears to succeed.
         let (listener, endpoint) = raw::listen().await;

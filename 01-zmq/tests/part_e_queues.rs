@@ -50,7 +50,7 @@ async fn pull(listener: &TcpListener) -> Raw {
 
 /// After a reconnect, no message is lost or duplicated.
 #[test]
-fn part_e_a_push_finds_the_receiver_that_came_back() {
+fn part_e_push_reconnects_without_loss_or_duplication() {
     run_test(async {
         let (listener, endpoint) = raw::listen().await;
         let (push, mut first) = tokio::join!(Push::connect(&endpoint, TIMEOUT), pull(&listener));
@@ -143,7 +143,7 @@ async fn check_that_every_reconnect_is_counted() {
 
 /// A send times out if the receiver does not return.
 #[test]
-fn part_e_a_push_whose_receiver_stays_away_says_so() {
+fn part_e_push_times_out_if_the_receiver_does_not_return() {
     run_test(async {
         let (listener, endpoint) = raw::listen().await;
         let (push, receiver) = tokio::join!(Push::connect(&endpoint, TIMEOUT), pull(&listener));
@@ -191,7 +191,7 @@ async fn all_sent() -> (PushSocket, Raw) {
 
 /// Demonstrates the problem: queued messages are lost when the program exits.
 #[test]
-fn part_e_what_is_in_the_queue_is_lost_with_the_program() {
+fn part_e_queued_messages_are_lost_on_exit_without_linger() {
     let program = Builder::new_current_thread().enable_all().build().unwrap();
     let (push, peer) = program.block_on(all_sent());
     drop(push);
@@ -207,7 +207,7 @@ fn part_e_what_is_in_the_queue_is_lost_with_the_program() {
 
 /// 64 MB of queued messages all arrive if the socket lingers.
 #[test]
-fn part_e_who_lingers_loses_nothing() {
+fn part_e_linger_delivers_all_queued_messages() {
     run_test(async {
         let (push, mut peer) = all_sent().await;
         let (closed, got) = tokio::join!(linger::close(push, TIMEOUT), peer.recv_many(MESSAGES));
@@ -221,7 +221,7 @@ fn part_e_who_lingers_loses_nothing() {
 
 /// Lingering times out if the peer does not read, and returns immediately if the queue is empty.
 #[test]
-fn part_e_lingering_is_bounded() {
+fn part_e_linger_times_out_if_the_peer_does_not_read() {
     run_test(async {
         let (push, _peer) = all_sent().await;
         let rule = "lingering times out if the peer does not read";
@@ -237,7 +237,7 @@ fn part_e_lingering_is_bounded() {
 
 /// A sender spends no more credit than it was granted, and a consumed message is no longer in flight.
 #[test]
-fn part_e_credit_is_spent_and_earned() {
+fn part_e_sender_spends_no_more_credit_than_it_was_granted() {
     let mut credit = Credit::default();
     let state =
         |credit: &Credit| format!("credit left: {}, in flight: {}", credit.left(), credit.on_the_way());
@@ -271,7 +271,7 @@ fn part_e_credit_is_spent_and_earned() {
 
 /// Demonstrates the problem: a DEALER accepts messages long before its peer has read any.
 #[test]
-fn part_e_a_send_that_succeeds_says_nothing_of_the_queue() {
+fn part_e_sends_succeed_even_if_the_peer_reads_nothing() {
     run_test(async {
         let (listener, endpoint) = raw::listen().await;
         let mut dealer = DealerSocket::new();
@@ -294,7 +294,7 @@ fn part_e_a_send_that_succeeds_says_nothing_of_the_queue() {
 ///
 /// The test acts as the receiver, so it decides exactly how much credit is granted.
 #[test]
-fn part_e_without_credit_a_sender_waits_or_is_refused() {
+fn part_e_sender_without_credit_waits_or_gets_an_error() {
     run_test(async {
         let (mut receiver, endpoint) = bound::<RouterSocket>(ANY_PORT).await;
         let mut sender = Sender::connect(&endpoint, TIMEOUT).await.unwrap();
@@ -417,7 +417,7 @@ async fn check_that_empty_grants_do_not_extend_the_wait() {
 
 /// For windows of 1 to 1000, all messages arrive in order, and the number in flight never exceeds the window.
 #[test]
-fn part_e_whatever_the_window_all_arrives_in_order() {
+fn part_e_flow_control_delivers_in_order_for_any_window_size() {
     // A wrong grant would make the transfers below wait forever, so the grants are checked first.
     run_test(check_that_each_sender_gets_its_own_credit());
     run_test(check_that_credit_is_returned_before_the_wait());

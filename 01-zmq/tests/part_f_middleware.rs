@@ -41,7 +41,7 @@ fn endpoint(port: u16) -> Endpoint {
 
 /// Each of the nine topics has a seeded generator, and no topic's name is a prefix of another's.
 #[test]
-fn part_f_nine_topics_measure_the_same_under_the_same_seed() {
+fn part_f_topic_generators_are_deterministic_for_a_seed() {
     let measure = |seed| {
         let mut random = Random::new(seed, Purpose::Node(1));
         Topic::ALL.map(|topic| topic.measure(&mut random)).to_vec()
@@ -71,7 +71,7 @@ fn part_f_nine_topics_measure_the_same_under_the_same_seed() {
 
 /// Frequencies from 0.001 Hz to 1,000,000 Hz, including fractions, give the right periods.
 #[test]
-fn part_f_a_frequency_need_not_be_whole() {
+fn part_f_fractional_frequency_gives_the_right_period() {
     for (text, us) in [
         ("1", 1_000_000),
         ("0.25", 4_000_000),
@@ -107,7 +107,7 @@ fn part_f_a_frequency_need_not_be_whole() {
 
 /// Invalid frequencies are rejected with an error that quotes the input.
 #[test]
-fn part_f_a_frequency_that_is_none_is_refused() {
+fn part_f_invalid_frequency_is_rejected() {
     for text in [
         "0",
         "0.0",
@@ -147,7 +147,7 @@ fn part_f_a_frequency_that_is_none_is_refused() {
 
 /// A config.ini with comments, extra whitespace and keys in any case is parsed.
 #[test]
-fn part_f_config_says_direct_or_broker() {
+fn part_f_valid_config_file_is_parsed() {
     let text = |strategy: &str| {
         format!(
             "# one\n\n[Discovery]\n; two\nStrategy = Centralized\n [Dissemination] \nSTRATEGY={strategy}\n"
@@ -170,7 +170,7 @@ fn part_f_config_says_direct_or_broker() {
 
 /// Each mistake in config.ini is rejected with a one-line error that locates it.
 #[test]
-fn part_f_config_says_in_which_line_it_is_not_understood() {
+fn part_f_config_error_names_the_invalid_line() {
     let good = "[Discovery]\nStrategy=Centralized\n[Dissemination]\nStrategy=Direct\n";
     for (from, to, fragments) in [
         ("[Discovery]", "[Discovry]", &["line 1", "[Discovery] or [Dissemination]"][..]),
@@ -213,7 +213,7 @@ fn part_f_config_says_in_which_line_it_is_not_understood() {
 
 /// Malformed and oversized messages are rejected with a one-line error.
 #[test]
-fn part_f_what_is_no_message_is_refused_in_one_line() {
+fn part_f_malformed_or_oversized_message_is_rejected() {
     let asked = Asked { number: 3, request: Request::LookupByTopic(vec![Topic::AirQuality]) };
     expect(
         "decoding an encoded request returns the same request",
@@ -325,7 +325,7 @@ fn is_refused(answers: &[Sent], word: &str) -> bool {
 
 /// A conflicting registration is refused, but a retransmitted one is accepted.
 #[test]
-fn part_f_a_name_is_given_once() {
+fn part_f_discovery_refuses_conflicting_registrations() {
     let mut service = discovery(2, 1, Dissemination::Direct);
     let first = registrant(Role::Publisher, "ann", 1);
     let registered = vec![sent(1, 1, Response::Registered)];
@@ -469,7 +469,7 @@ fn check_conflicts_in_their_order() {
 
 /// Each of the three barriers opens at the right moment, and answers every waiting participant.
 #[test]
-fn part_f_readiness_is_told_when_it_is_so() {
+fn part_f_discovery_opens_each_barrier_at_the_right_moment() {
     let mut service = discovery(1, 2, Dissemination::Direct);
     let none: Vec<Sent> = Vec::new();
     ask(&mut service, 1, 1, Request::Register(registrant(Role::Publisher, "p", 1)));
@@ -517,7 +517,7 @@ fn part_f_readiness_is_told_when_it_is_so() {
 
 /// A participant that disconnects frees its slot or, once all have registered, aborts the run for all others.
 #[test]
-fn part_f_who_goes_too_early_is_noticed() {
+fn part_f_early_disconnect_frees_the_slot_or_aborts_the_run() {
     let mut service = discovery(1, 1, Dissemination::Direct);
     ask(&mut service, 1, 1, Request::Register(registrant(Role::Publisher, "p", 1)));
     expect(
@@ -560,7 +560,7 @@ fn part_f_who_goes_too_early_is_noticed() {
 
 /// A lookup returns the publisher's or the broker's endpoint, and only the requested topics.
 #[test]
-fn part_f_where_to_subscribe_is_the_discoverys_business() {
+fn part_f_lookup_returns_publisher_or_broker_endpoints() {
     for dissemination in [Dissemination::Direct, Dissemination::Broker] {
         let mut service = discovery(2, 1, dissemination);
         let with = |mut one: Registrant, topics: &[Topic]| {
@@ -648,7 +648,7 @@ fn check_a_lookup_with_several_publishers() {
 
 /// Upcalls move a publisher from INITIALIZE to COMPLETED, and it publishes once per iteration.
 #[test]
-fn part_f_a_publisher_goes_through_its_states() {
+fn part_f_upcalls_move_a_publisher_through_its_states() {
     let mut random = random();
     let mut publisher = Publisher::new(2, "4".parse().expect("a frequency"), 2);
     let mut orders = Vec::new();
@@ -765,7 +765,7 @@ fn expect_wrong_upcalls_are_ignored(publisher: &Publisher) {
 
 /// Upcalls move a subscriber from INITIALIZE through LOOKUP and SUBSCRIBE to COMPLETED.
 #[test]
-fn part_f_a_subscriber_goes_through_its_states() {
+fn part_f_upcalls_move_a_subscriber_through_its_states() {
     let mut random = random();
     let mut subscriber = Subscriber::new(3);
     let provider = Provider { publisher: "p".to_string(), endpoint: endpoint(1), topics: vec![Topic::Light] };
@@ -849,7 +849,7 @@ fn check_that_a_subscriber_waits_for_upcalls() {
 
 /// A request is retransmitted with its original number until it is answered, and the response is accepted once.
 #[test]
-fn part_f_a_request_is_made_until_it_is_answered() {
+fn part_f_request_is_retransmitted_until_it_is_answered() {
     let resend = Duration::from_millis(60);
     let mut stub = Stub::new(Some(resend));
     let asked = Asked { number: 1, request: Request::IsReady };
@@ -912,7 +912,7 @@ fn publication(topic: Topic, publisher: &str, content: Content) -> Publication {
 
 /// Publishers and the broker send welcomes only for the topics that they publish or receive.
 #[test]
-fn part_f_a_subscription_is_welcomed_on_its_topic() {
+fn part_f_publisher_and_broker_welcome_only_their_own_topics() {
     let mut outgoing = Outgoing::new("p".to_string());
     outgoing.announce(&[Topic::Light]);
     let welcome = |topic, publisher| vec![Effect::Publish(publication(topic, publisher, Content::Welcome))];
@@ -1028,7 +1028,7 @@ fn status(incoming: &Incoming) -> String {
 
 /// Reordered and duplicated samples are delivered once and in order, and lost ones are counted.
 #[test]
-fn part_f_each_sample_once_in_its_publishers_order() {
+fn part_f_samples_are_delivered_once_and_in_order() {
     let mut incoming = listener();
     let rule = "each sample is delivered once, in sequence order (values are sequence numbers)";
     expect(rule, vec![0], numbers(&mut incoming, &[0, 0]));
@@ -1109,7 +1109,7 @@ fn check_late_samples_after_the_end_marker() {
 
 /// A faulty publisher can choose any sequence numbers, so the reorder buffer must be bounded.
 #[test]
-fn part_f_samples_that_came_early_are_bounded() {
+fn part_f_reorder_buffer_is_bounded() {
     let mut incoming = listener();
     let many: Vec<u64> = (1..=1024).collect();
     let reported = numbers(&mut incoming, &many);
@@ -1150,7 +1150,7 @@ fn part_f_samples_that_came_early_are_bounded() {
 
 /// A subscriber sends `Subscribed` when all of its subscriptions are confirmed, and not before.
 #[test]
-fn part_f_a_participant_subscribes_until_it_is_welcome() {
+fn part_f_subscriptions_are_retransmitted_until_welcomed() {
     let resend = Duration::from_millis(60);
     let identity =
         Identity { name: "s".to_string(), endpoint: None, dissemination: Dissemination::Direct, session: 1 };

@@ -107,7 +107,7 @@ fn check_all_samples_arrive(config: &str, broker: bool) -> Vec<String> {
 
 /// With five programs over ZeroMQ, two subscribers each receive all 200 samples.
 #[test]
-fn part_f_direct_programs_lose_nothing_at_the_start_nor_the_end() {
+fn part_f_direct_dissemination_delivers_every_sample() {
     let lines = check_all_samples_arrive(CONFIG, false);
     let order = [
         "all participants have registered",
@@ -124,14 +124,14 @@ fn part_f_direct_programs_lose_nothing_at_the_start_nor_the_end() {
 
 /// With six programs, including a broker, two subscribers each receive all 200 samples.
 #[test]
-fn part_f_through_a_broker_programs_lose_nothing_either() {
+fn part_f_broker_dissemination_delivers_every_sample() {
     let dir = private_dir();
     check_all_samples_arrive(&broker_config(&dir), true);
 }
 
 /// The publisher's `-f` flag must accept a fractional frequency, such as 2.5 measurements per second.
 #[test]
-fn part_f_a_frequency_on_the_command_line_may_be_a_fraction() {
+fn part_f_command_line_accepts_a_fractional_frequency() {
     let (_desk, at) = discovery(&["-P", "1", "-S", "1", "-c", CONFIG]);
     let more = ["-d", &at, "-c", CONFIG];
     let slow =
@@ -166,7 +166,7 @@ fn refused(args: &[&str], fragments: &[&str]) {
 
 /// Each mistake in starting a program gives one error line and exit status 2.
 #[test]
-fn part_f_what_is_wrong_gets_one_line() {
+fn part_f_usage_errors_print_one_line_and_exit_with_status_2() {
     let (mut service, at) = discovery(&["-P", "2", "-S", "1", "-c", CONFIG]);
     let port = at.rsplit(':').next().expect("a port");
     refused(&["discovery", "-p", port, "-c", CONFIG], &["could not listen", port, "-p"]);
@@ -195,7 +195,7 @@ fn part_f_what_is_wrong_gets_one_line() {
 
 /// Killing a publisher aborts the run, and every other program reports which participant disconnected.
 #[test]
-fn part_f_when_one_dies_the_others_are_told() {
+fn part_f_killed_publisher_aborts_the_run_for_all_participants() {
     let (service, at) = discovery(&["-P", "2", "-S", "1", "-c", CONFIG]);
     let join = |args: &[&str]| start(&[args, &["-d", &at, "-c", CONFIG]].concat());
     let mut one = join(&["publisher", "-n", "one", "-p", "0"]);
@@ -220,7 +220,7 @@ fn part_f_when_one_dies_the_others_are_told() {
 
 /// The invariants also hold with real processes, with and without a broker.
 #[test]
-fn part_f_the_local_world_keeps_the_rules() {
+fn part_f_invariants_hold_with_real_processes() {
     let dir = private_dir();
     for dissemination in ["Direct", "Broker"] {
         // The limit allows for a busy machine, and is below the lab's `longest_wait`.

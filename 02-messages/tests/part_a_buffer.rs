@@ -56,7 +56,7 @@ fn longest_null_run(nulls: &u64) -> String {
 /// Tests `HubBuffer`, the provided buffer that wraps a simulated network, so this passes before you have
 /// written any code.
 #[test]
-fn part_a_a_hub_makes_a_buffer() {
+fn part_a_provided_buffer_satisfies_the_buffer_properties() {
     let ms = Duration::from_millis;
     let delay = Delay::uniform(ms(1), ms(5));
     // Each `recv` takes 1 ms, so the fifth call at the latest returns a message. Any order is allowed.
@@ -99,7 +99,7 @@ fn part_a_fifo_returns_the_oldest_first() {
 
 /// recv(p) returns only the messages for p, and leaves the others in the buffer.
 #[test]
-fn part_a_each_reader_has_a_buffer_of_its_own() {
+fn part_a_recv_returns_only_the_messages_for_its_receiver() {
     let mut fifo = Fifo::new();
     fifo.send(P, 1);
     fifo.send(Q, 2);
@@ -215,7 +215,7 @@ fn part_a_reordering_returns_each_message_equally_likely() {
 
 /// With probabilities of 0%, 20% and 50%, that share of 10,000 calls returns null, within 5 standard deviations.
 #[test]
-fn part_a_delaying_says_null_as_often_as_it_is_told() {
+fn part_a_delaying_buffer_returns_null_with_its_probability() {
     const TRIALS: u64 = 10_000;
     let seed = 1;
     // The bound is never reached, and a message is always waiting, so only chance causes a null.
@@ -252,7 +252,7 @@ fn part_a_delaying_says_null_as_often_as_it_is_told() {
 
 /// With 3 bounds and 1,000 seeds each, runs of nulls reach the bound without exceeding it.
 #[test]
-fn part_a_delaying_says_null_only_so_often() {
+fn part_a_delaying_buffer_bounds_consecutive_nulls() {
     for max_nulls in [0, 1, 4] {
         let make = |seed| Delaying::new(seed, Chance::percent(60), max_nulls, Fifo::new());
         let promise = Promise { most_nulls: max_nulls.into(), most_overtaken: 0 };
@@ -267,7 +267,7 @@ fn part_a_delaying_says_null_only_so_often() {
 /// `Delaying` must count consecutive nulls (`None` results) per receiver. With a shared count, one receiver's
 /// calls could starve another receiver.
 #[test]
-fn part_a_delaying_counts_the_nulls_of_each_reader() {
+fn part_a_delaying_buffer_counts_nulls_per_receiver() {
     // This buffer returns null whenever its bound allows, so each message arrives in the third call.
     let seed = 1;
     let max_nulls = 2;
@@ -314,7 +314,7 @@ fn part_a_delaying_counts_the_nulls_of_each_reader() {
 
 /// A delaying buffer that wraps a reordering buffer respects both bounds, for 1,000 seeds.
 #[test]
-fn part_a_buffers_stand_on_each_other() {
+fn part_a_nested_buffers_respect_both_bounds() {
     let max_nulls = 3;
     let max_overtakes = 5;
     let make =
@@ -351,7 +351,7 @@ fn times_us() -> Vec<u64> {
 
 /// With 100 seeds, each of 400 messages is delivered exactly once, within 50 ms.
 #[test]
-fn part_a_a_hub_of_your_own_delivers_everything_in_time() {
+fn part_a_own_hub_delivers_each_message_once_within_the_bound() {
     for seed in 0..100 {
         for (at_us, delays_us, held) in routed(seed, &times_us()) {
             // `delays_us` has one entry per copy. `held` means that a copy has no delivery time.
@@ -369,7 +369,7 @@ fn part_a_a_hub_of_your_own_delivers_everything_in_time() {
 
 /// Some message overtakes another on the same link, and the same seed gives the same delays.
 #[test]
-fn part_a_a_hub_of_your_own_lets_messages_overtake() {
+fn part_a_own_hub_reorders_messages_deterministically() {
     let arrivals = routed(7, &times_us());
     let arrivals: Vec<u64> =
         arrivals.iter().flat_map(|(at, delays, _)| delays.iter().map(move |us| at + us)).collect();
@@ -465,7 +465,7 @@ fn expect_one_leader<B: Buffer<(NodeId, Candidate)>>(what: &str, make: impl Fn(u
 ///
 /// Five nodes on a ring each have a number, and only the node with the highest number may become the leader.
 #[test]
-fn part_a_one_protocol_runs_over_every_buffer() {
+fn part_a_ring_election_elects_one_leader_over_every_buffer() {
     let max_overtakes = 4;
     let max_nulls = 20;
     expect_one_leader("Fifo", |_| Fifo::new());

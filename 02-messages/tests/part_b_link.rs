@@ -96,7 +96,7 @@ fn feed(receiver: &mut Solo<Node>, segment: Message) -> (Vec<(u32, u32)>, Vec<St
 
 /// A new receiver sends nothing and sets no timer.
 #[test]
-fn part_b_a_receiver_is_silent_until_something_comes() {
+fn part_b_new_receiver_sends_nothing_and_sets_no_timer() {
     let (receiver, sent) = Solo::start(RECEIVER, || Node::Receiver(Receiver::new(SETTINGS)));
     let rule = "a receiver does nothing until a segment arrives";
     require(rule, sent.is_empty(), "no message", format!("{sent:?}"));
@@ -132,7 +132,7 @@ fn expect_distance(Hop { from, by, to, numbers }: Hop) {
 /// Sequence numbers wrap around: with 10 of them, 0 follows 9. `after` must compute where each `Hop` ends
 /// (`to`), and `distance` how long it is (`by`).
 #[test]
-fn part_b_numbers_wrap_around() {
+fn part_b_sequence_numbers_wrap_around() {
     expect_after(Hop { from: 9, by: 1, to: 0, numbers: 10 });
     expect_after(Hop { from: 8, by: 3, to: 1, numbers: 10 });
     expect_after(Hop { from: 5, by: 0, to: 5, numbers: 10 });
@@ -160,7 +160,7 @@ fn part_b_numbers_wrap_around() {
 
 /// Messages of 0 to 49 bytes are split into fragments of 1 to 50 bytes and reassembled, twice in a row.
 #[test]
-fn part_b_cuts_and_joins() {
+fn part_b_messages_are_fragmented_and_reassembled() {
     for length in 0..50_usize {
         let message: Vec<u8> = (0..length as u8).collect();
         for max_len in [1, 2, 7, 50] {
@@ -208,7 +208,7 @@ fn part_b_cuts_and_joins() {
 ///
 /// The window holds 4 segments of up to 2 bytes. There are 10 sequence numbers, and the first is 8.
 #[test]
-fn part_b_sends_a_window_and_waits() {
+fn part_b_sender_sends_one_full_window_and_sets_its_timer() {
     // The first two messages fill the window with the fragments "ab", "c", "de" and "f".
     let (sender, sent) = sender(&["abc", "def", "g", "h"]);
     expect_segments(
@@ -256,7 +256,7 @@ fn part_b_sends_a_window_and_waits() {
 ///
 /// The window holds 4 segments, and their sequence numbers are 8, 9, 0, 1, 2 and so on.
 #[test]
-fn part_b_an_acknowledgement_makes_room() {
+fn part_b_cumulative_ack_slides_the_window() {
     // Segments 8, 9, 0 and 1 are in flight, and "e" and "f" wait for room.
     let (mut sender, _) = sender(&["a", "b", "c", "d", "e", "f"]);
 
@@ -287,7 +287,7 @@ fn part_b_an_acknowledgement_makes_room() {
 ///
 /// The window holds 4 segments, and their sequence numbers are 8, 9, 0, 1, 2 and so on.
 #[test]
-fn part_b_an_old_acknowledgement_changes_nothing() {
+fn part_b_stale_ack_has_no_effect() {
     let (mut sender, _) = sender(&["a", "b", "c", "d", "e", "f", "g", "h"]);
     // This acknowledges segments 8, 9 and 0, so the three stale ones below report nothing new.
     sender.receive(RECEIVER, Message::Ack { of: 0, next: 1 });
@@ -316,7 +316,7 @@ fn part_b_an_old_acknowledgement_changes_nothing() {
 ///
 /// The messages "a" to "d" are in flight as segments 8, 9, 0 and 1.
 #[test]
-fn part_b_sends_again_what_has_not_come() {
+fn part_b_only_unacknowledged_segments_are_retransmitted() {
     let (mut sender, _) = sender(&["a", "b", "c", "d"]);
     // Segments 9 and 1 have arrived, but 8 and 0 have not.
     sender.receive(RECEIVER, Message::Ack { of: 9, next: 8 });
@@ -342,7 +342,7 @@ fn part_b_sends_again_what_has_not_come() {
 ///
 /// The initial timeout is 10 ms, and the maximum is 50 ms. The sequence numbers are 8, 9, 0, 1 and so on.
 #[test]
-fn part_b_waits_longer_each_time() {
+fn part_b_retransmission_timeout_doubles_up_to_its_maximum() {
     let (mut sender, _) = sender(&["a", "b", "c"]);
     let mut timeouts = Vec::new();
     for _ in 0..5 {
@@ -387,7 +387,7 @@ fn part_b_waits_longer_each_time() {
 
 /// The timer is canceled once every segment is acknowledged.
 #[test]
-fn part_b_falls_silent_when_everything_has_come() {
+fn part_b_timer_is_canceled_once_all_segments_are_acknowledged() {
     let (mut sender, _) = sender(&["a", "b"]);
 
     // The two messages are segments 8 and 9. The numbers wrap around after 9, so `next: 0` covers both.
@@ -401,7 +401,7 @@ fn part_b_falls_silent_when_everything_has_come() {
 /// The sequence numbers start at 8 and wrap around after 9. The first three segments, 8, 9 and 0, arrive in
 /// reverse order.
 #[test]
-fn part_b_hands_on_in_order() {
+fn part_b_receiver_buffers_segments_and_delivers_in_order() {
     let mut receiver = receiver();
 
     let rule = "(B1) out-of-order segments are buffered until the gap before them is filled";
@@ -417,7 +417,7 @@ fn part_b_hands_on_in_order() {
 ///
 /// The window holds 4 segments, and their sequence numbers are 8, 9, 0, 1, 2 and so on.
 #[test]
-fn part_b_takes_each_segment_once() {
+fn part_b_duplicate_segment_is_discarded_but_acknowledged() {
     let mut receiver = receiver();
     feed(&mut receiver, segment(8, "a"));
 
@@ -452,7 +452,7 @@ fn part_b_takes_each_segment_once() {
 /// The messages "abc" and "def" have two fragments each, in segments 8, 9, 0 and 1. Segment 0 overtakes
 /// segment 9.
 #[test]
-fn part_b_joins_what_it_hands_on() {
+fn part_b_receiver_reassembles_fragments_in_sequence_order() {
     let mut receiver = receiver();
     let ab = Message::Segment { number: 8, last: false, bytes: "ab".into() };
     let c = Message::Segment { number: 9, last: true, bytes: "c".into() };
@@ -486,7 +486,7 @@ fn every_schedule(numbers: u32, window: Option<u32>) -> Answer {
 
 /// In every schedule of 5 messages on lossy FIFO links, each is delivered exactly once and in order.
 #[test]
-fn part_b_no_schedule_breaks_a_tiny_link() {
+fn part_b_link_delivers_once_and_in_order_in_every_schedule() {
     // Without a window of its own, the link uses your `largest_window` for its 2 to 5 sequence numbers.
     let window = None;
     for numbers in 2..=5 {
@@ -497,7 +497,7 @@ fn part_b_no_schedule_breaks_a_tiny_link() {
 /// Shows that `largest_window` is tight: with a window that is 1 larger, the receiver can mistake an old
 /// segment for a new one.
 #[test]
-fn part_b_a_window_one_larger_is_too_large() {
+fn part_b_window_above_largest_window_violates_delivery() {
     for numbers in 2..=5 {
         let window = largest_window(numbers) + 1;
         let violated = every_schedule(numbers, Some(window)).broken.map(|(violation, _)| violation.rule);

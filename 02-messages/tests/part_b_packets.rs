@@ -40,7 +40,7 @@ enum End {
 /// Runs the same code as the simulator between two programs on the loopback interface. Each end drops 20% of
 /// its packets.
 #[test]
-fn part_b_carries_real_packets() {
+fn part_b_link_transfers_data_intact_over_lossy_udp() {
     let file: Vec<u8> = (0..200_000_u32).flat_map(|number| number.to_be_bytes()).collect();
 
     // The receiver lingers until the test stops it, so the sender gets its last acknowledgment on a machine of

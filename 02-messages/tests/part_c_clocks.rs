@@ -28,7 +28,7 @@ fn vector(counts: [u64; 3]) -> VectorClock {
 
 /// Both clocks start at 0, which shows that the setup works.
 #[test]
-fn part_c_nothing_has_happened_yet() {
+fn part_c_lamport_and_vector_clocks_start_at_zero() {
     expect("a Lamport clock starts at 0", 0, LamportClock::default().time());
     let clock = VectorClock::new(3);
     let known = [P, Q, R].map(|process| clock.of(process));
@@ -37,7 +37,7 @@ fn part_c_nothing_has_happened_yet() {
 
 /// A Lamport clock advances with every event, and the event gets the new time.
 #[test]
-fn part_c_each_event_is_later_than_the_one_before() {
+fn part_c_lamport_clock_advances_with_every_event() {
     let mut clock = LamportClock::default();
     let mut last = clock.time();
     for _ in 0..100 {
@@ -58,7 +58,7 @@ fn part_c_each_event_is_later_than_the_one_before() {
 
 /// For all clock values and timestamps from 0 to 19, a receipt gets the smallest time that is later than both.
 #[test]
-fn part_c_a_receipt_is_later_than_its_sending_and_than_all_before_it() {
+fn part_c_lamport_receive_time_exceeds_clock_and_timestamp() {
     for local in 0..20 {
         for sent in 0..20 {
             let mut clock = LamportClock::default();
@@ -83,7 +83,7 @@ fn part_c_a_receipt_is_later_than_its_sending_and_than_all_before_it() {
 
 /// Timestamps are ordered by time, and then by process ID.
 #[test]
-fn part_c_the_total_order_leaves_no_two_events_unordered() {
+fn part_c_timestamps_are_ordered_by_time_then_process_id() {
     let stamps: Vec<Stamp> =
         (1..5).flat_map(|time| [P, Q, R].map(|process| Stamp { time, process })).collect();
     for (index, a) in stamps.iter().enumerate() {
@@ -101,7 +101,7 @@ fn part_c_the_total_order_leaves_no_two_events_unordered() {
 
 /// In a small example, 5 events at 3 processes get the expected vector timestamps.
 #[test]
-fn part_c_a_vector_counts_what_happened_before() {
+fn part_c_vector_clock_gives_the_expected_timestamps() {
     // p sends to q, and q sends to r. Meanwhile, r has an internal event.
     let mut clocks = [P, Q, R].map(|_| VectorClock::new(3));
     let mut steps = Vec::new();
@@ -129,7 +129,7 @@ fn part_c_a_vector_counts_what_happened_before() {
 /// Process Q receives a message, for every pair of vectors with entries from 0 to 2. The receipt takes the
 /// maximum of each entry, and counts as one more event of Q.
 #[test]
-fn part_c_a_receipt_knows_all_that_was_known_at_either_end() {
+fn part_c_vector_clock_takes_the_entrywise_maximum_on_receive() {
     let entries_below = 3;
     for local in vectors(entries_below) {
         for sent in vectors(entries_below) {
@@ -156,7 +156,7 @@ fn part_c_a_receipt_knows_all_that_was_known_at_either_end() {
 
 /// All 729 pairs of vectors with 3 entries below 3 compare correctly as less, greater, equal or concurrent.
 #[test]
-fn part_c_vectors_compare_by_every_process() {
+fn part_c_vector_timestamps_compare_as_a_partial_order() {
     let all = vectors(3);
     for a in &all {
         for b in &all {
@@ -200,7 +200,7 @@ fn part_c_clocks_agree_with_what_happened_before_in_any_weather() {
 
 /// C1 to C3 hold in every schedule of 3 processes with one action each, with arbitrary delay and loss.
 #[test]
-fn part_c_no_schedule_of_three_processes_breaks_the_clock_conditions() {
+fn part_c_clock_conditions_hold_in_every_schedule() {
     let roles = Roles::small();
     let bounds = roles.bounds();
     let answer = roles.question(&bounds).check("02-messages", &format!("{roles}; {bounds}"));

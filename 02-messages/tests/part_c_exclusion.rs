@@ -74,7 +74,7 @@ fn expect_outcome(rule: &str, solo: &mut Solo<Mutex>, expected: Outcome) {
 
 /// A process that never wants the resource sends nothing.
 #[test]
-fn part_c_who_wants_nothing_asks_for_nothing() {
+fn part_c_mutex_process_without_a_request_sends_nothing() {
     let (solo, sent) = p2_with_requests(0);
 
     let rule = "a process that does not want the resource stays idle";
@@ -85,7 +85,7 @@ fn part_c_who_wants_nothing_asks_for_nothing() {
 /// Rule 1: p2 requests the resource. The request goes to p1 and p3 with one timestamp, and is not granted
 /// before any reply.
 #[test]
-fn part_c_a_request_goes_to_all_others_under_one_stamp() {
+fn part_c_mutex_request_is_broadcast_with_one_timestamp() {
     let (mut solo, _) = p2_with_requests(1);
 
     let (request, sent) = request(&mut solo);
@@ -103,7 +103,7 @@ fn part_c_a_request_goes_to_all_others_under_one_stamp() {
 /// Rule 2: p2 receives requests from p1 and p3. Each acknowledgment has a later timestamp than the request,
 /// whether the requester's clock is ahead or behind.
 #[test]
-fn part_c_a_request_is_acknowledged_with_a_later_stamp() {
+fn part_c_mutex_request_is_acknowledged_with_a_later_timestamp() {
     // The clock of p1 is ahead of that of p2. After the first request, the clock of p3 is behind it.
     let (mut solo, _) = p2_with_requests(0);
     for request in [Stamp { time: 7, process: P1 }, Stamp { time: 3, process: P3 }] {
@@ -128,7 +128,7 @@ fn part_c_a_request_is_acknowledged_with_a_later_stamp() {
 /// Rule 5 (ii): p2 requests the resource, and needs a later message from both p1 and p3. The same time with a
 /// lower process ID is not later.
 #[test]
-fn part_c_waits_until_all_others_were_heard_later_than_its_request() {
+fn part_c_mutex_grant_needs_a_later_message_from_every_process() {
     // A process advances its clock once to receive a request, and once more to acknowledge it.
     let ack_ticks = 2;
 
@@ -171,7 +171,7 @@ fn part_c_waits_until_all_others_were_heard_later_than_its_request() {
 /// Rules 4 and 5 (i): p2 and another process request the resource at the same Lamport time. The lower process
 /// ID wins the tie, and its release lets the next request proceed.
 #[test]
-fn part_c_waits_for_a_request_that_comes_before_its_own() {
+fn part_c_mutex_grant_waits_for_earlier_requests() {
     // With equal times, the request of p1 precedes that of p2, and the request of p3 follows it.
     for (other, outcome) in [(P1, Outcome::Waiting), (P3, Outcome::Granted)] {
         let (mut solo, _) = p2_with_requests(1);
@@ -220,7 +220,7 @@ fn part_c_waits_for_a_request_that_comes_before_its_own() {
 /// Rule 3: p2 is granted the resource and releases it. The release goes to every other process with a later
 /// timestamp, and p2 can then be granted a second request.
 #[test]
-fn part_c_a_release_is_told_to_all_and_makes_room_in_the_queue() {
+fn part_c_mutex_release_is_broadcast_and_clears_the_request() {
     let (mut solo, _) = p2_with_requests(2);
     let (first, _) = request(&mut solo);
     for process in [P1, P3] {
@@ -259,7 +259,7 @@ fn part_c_a_release_is_told_to_all_and_makes_room_in_the_queue() {
 
 /// However 4 duplicated messages arrive, each is delivered once, in order, and as early as possible.
 #[test]
-fn part_c_hands_over_in_the_order_of_sending_and_once() {
+fn part_c_in_order_layer_delivers_once_and_in_send_order() {
     // Generate every order in which 4 messages can arrive twice each.
     let mut orders = vec![Vec::new()];
     for _ in 0..8 {
@@ -439,7 +439,7 @@ fn run_storm_with_fifo_layer(trial: &Trial) -> Sim<InOrder<Mutex>> {
 /// Model checks mutual exclusion over the `InOrder` layer, for every arrival order and with up to one
 /// duplicated message.
 #[test]
-fn part_c_no_schedule_of_channels_put_in_order_breaks_exclusion() {
+fn part_c_mutual_exclusion_holds_over_the_in_order_layer() {
     let roles = Roles::small();
     let answer = Question::new(&carry(&roles.cluster()), Carried::new(Exclusion::default()))
         .with_duplicates(Duplicates::AtMost(1))
@@ -454,7 +454,7 @@ fn part_c_no_schedule_of_channels_put_in_order_breaks_exclusion() {
 
 /// On FIFO channels, mutual exclusion holds in every schedule of 2 processes with 2 requests each.
 #[test]
-fn part_c_no_schedule_of_two_processes_breaks_exclusion() {
+fn part_c_mutual_exclusion_holds_in_every_fifo_schedule() {
     let roles = Roles::small();
     let bounds = roles.bounds();
     let answer = roles.question(&bounds).check("02-messages", &format!("{roles}; {bounds}"));

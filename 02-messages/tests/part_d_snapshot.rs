@@ -111,7 +111,7 @@ fn expect_report(rule: &str, got: Vec<Sent<Message<Bank>>>, snapshot: SnapshotId
 
 /// A process that initiates no snapshot stays idle, which shows that the setup works.
 #[test]
-fn part_d_without_snapshots_nothing_is_recorded() {
+fn part_d_process_records_nothing_without_a_snapshot() {
     let (mut solo, sent) = p2_with_snapshots(0);
 
     let rule = "a process that initiates no snapshot stays idle";
@@ -124,7 +124,7 @@ fn part_d_without_snapshots_nothing_is_recorded() {
 /// The marker-sending rule: p2 initiates a snapshot. It records its state once, and sends exactly one marker
 /// each to p1 and p3.
 #[test]
-fn part_d_an_initiator_records_its_state_and_sends_a_marker_along_every_channel() {
+fn part_d_initiator_records_state_and_sends_a_marker_per_channel() {
     let (mut solo, _) = p2_with_snapshots(1);
 
     let (timer, sent) = solo.fire_next_timer().expect("the snapshot timer should be set");
@@ -153,7 +153,7 @@ fn part_d_an_initiator_records_its_state_and_sends_a_marker_along_every_channel(
 /// The marker-receiving rule: p1 has initiated a snapshot. The first marker makes p2 record its state, and
 /// the last one makes it report to p1. No transfer arrives in between, so both channels are empty.
 #[test]
-fn part_d_the_first_marker_makes_a_process_record_and_pass_it_on() {
+fn part_d_first_marker_triggers_recording_and_last_the_report() {
     let (mut solo, _) = p2_with_snapshots(0);
 
     let sent = solo.receive(P1, Message::Marker(SNAPSHOT_OF_P1));
@@ -175,7 +175,7 @@ fn part_d_the_first_marker_makes_a_process_record_and_pass_it_on() {
 
 /// A channel's state holds only the transfers that arrive after the recording and before the channel's marker.
 #[test]
-fn part_d_a_channel_holds_what_comes_between_the_recording_and_its_marker() {
+fn part_d_channel_state_has_messages_from_recording_to_marker() {
     let (mut solo, _) = p2_with_snapshots(0);
 
     // This transfer arrives before the process records its state, so it is part of the recorded balance.
@@ -206,7 +206,7 @@ fn part_d_a_channel_holds_what_comes_between_the_recording_and_its_marker() {
 
 /// p2 takes part in overlapping snapshots of p1 and p3, which must record their channel states independently.
 #[test]
-fn part_d_snapshots_under_way_at_once_do_not_mix() {
+fn part_d_concurrent_snapshots_are_recorded_independently() {
     let (mut solo, _) = p2_with_snapshots(0);
     solo.receive(P1, Message::Marker(SNAPSHOT_OF_P1));
     solo.receive(P3, transfer(10));
@@ -243,7 +243,7 @@ fn part_d_snapshots_under_way_at_once_do_not_mix() {
 
 /// p2 initiates a snapshot, which completes when the parts of all 3 processes have arrived, and no earlier.
 #[test]
-fn part_d_an_initiator_puts_together_the_parts_of_all() {
+fn part_d_snapshot_completes_when_all_local_snapshots_arrive() {
     let (mut solo, _) = p2_with_snapshots(1);
     solo.fire_next_timer().expect("the snapshot timer should be set");
     solo.take_outputs();
@@ -410,7 +410,7 @@ fn expect_terminated(work: &str, global: &Global<Diffusing>, expected: bool) {
 
 /// One unit of work, at any of 3 processes or in any of their channels, means that there is no termination.
 #[test]
-fn part_d_work_on_its_way_is_work() {
+fn part_d_termination_needs_no_work_in_processes_or_channels() {
     // The state of a process is the number of units of work that it has left.
     let processes = [P1, P2, P3];
     let mut idle = Global::<Diffusing> { parts: Vec::new() };
@@ -467,7 +467,7 @@ fn explore(roles: &impl Setup) {
 
 /// Snapshots are correct in every schedule of 2 branches on FIFO channels.
 #[test]
-fn part_d_no_schedule_of_a_small_bank_breaks_a_snapshot() {
+fn part_d_bank_snapshots_are_consistent_in_every_schedule() {
     // Check two concurrent snapshots, and then a single snapshot with more transfers.
     explore(&BankRoles::small());
     explore(&BankRoles { transfers: 2, initiators: 1, ..BankRoles::small() });
@@ -475,6 +475,6 @@ fn part_d_no_schedule_of_a_small_bank_breaks_a_snapshot() {
 
 /// Termination is never announced falsely in any schedule of 2 processes on FIFO channels.
 #[test]
-fn part_d_no_schedule_of_a_small_computation_leads_to_a_false_claim() {
+fn part_d_termination_is_never_announced_falsely_in_any_schedule() {
     explore(&DiffusingRoles::small());
 }

@@ -84,7 +84,7 @@ fn deliver(solo: &mut Solo<BenOr>, messages: &[(NodeId, Message)]) -> Vec<Sent<M
 
 /// p1 has the initial value 0, and starts round 1 by reporting it to p2 and p3.
 #[test]
-fn part_e_begins_with_a_report_to_all() {
+fn part_e_ben_or_starts_by_broadcasting_its_initial_value() {
     let size = Size { n: 3, f: 1 };
     let (solo, sent) = p1_preferring_zero(size);
 
@@ -100,7 +100,7 @@ fn part_e_begins_with_a_report_to_all() {
 /// p1 receives reports and proposals one by one. Each phase ends with exactly n - f messages, counting p1's
 /// own, and p1 broadcasts nothing before that.
 #[test]
-fn part_e_waits_for_all_but_f() {
+fn part_e_ben_or_phase_waits_for_n_minus_f_messages() {
     let size = Size { n: 5, f: 2 };
     let (mut solo, _) = p1_preferring_zero(size);
 
@@ -152,7 +152,7 @@ fn part_e_waits_for_all_but_f() {
 /// p1 has reported 0, and receives just enough reports to end phase 1. A proposal needs a majority of all n
 /// processes, and not only of the received reports.
 #[test]
-fn part_e_proposes_only_what_more_than_half_of_all_report() {
+fn part_e_ben_or_proposal_needs_a_majority_of_all_processes() {
     // 0 has a majority of the 3 received reports, but not of the 5 processes.
     let size = Size { n: 5, f: 2 };
     let (mut solo, _) = p1_preferring_zero(size);
@@ -214,7 +214,7 @@ fn part_e_proposes_only_what_more_than_half_of_all_report() {
 /// p1 receives only reports of 0, so it proposes 0 itself. It decides 0 once it has f + 1 proposals for it,
 /// counting its own.
 #[test]
-fn part_e_decides_when_more_than_f_propose() {
+fn part_e_ben_or_decides_on_f_plus_one_proposals() {
     let size = Size { n: 5, f: 2 };
     let (mut solo, _) = p1_preferring_zero(size);
 
@@ -259,7 +259,7 @@ fn part_e_decides_when_more_than_f_propose() {
 
 /// p1 prefers 0, and receives a single proposal for 1. It adopts 1 as its preference, but does not decide.
 #[test]
-fn part_e_adopts_what_a_single_process_proposes() {
+fn part_e_ben_or_adopts_a_single_proposal_without_deciding() {
     let size = Size { n: 5, f: 2 };
     let (mut solo, _) = p1_preferring_zero(size);
 
@@ -281,7 +281,7 @@ fn part_e_adopts_what_a_single_process_proposes() {
 
 /// Over 400 rounds without proposals, the coin is balanced, is independent between 2 seeds, and leads to no decision.
 #[test]
-fn part_e_flips_a_coin_when_nobody_proposes() {
+fn part_e_ben_or_flips_a_fair_coin_without_proposals() {
     // `flips` ends each round without a proposed value, and collects the bit that p1 reports in the next one.
     let seeds = [0, 1];
     let [flips, others] = seeds.map(flips);
@@ -331,7 +331,7 @@ fn flips(seed: u64) -> Vec<Bit> {
 /// p1 needs messages from 2 other processes to end a phase. In both phases, 5 copies of a message from p2
 /// count once.
 #[test]
-fn part_e_counts_processes_not_messages() {
+fn part_e_ben_or_counts_duplicate_messages_once() {
     let size = Size { n: 5, f: 2 };
     let (mut solo, _) = p1_preferring_zero(size);
 
@@ -351,7 +351,7 @@ fn part_e_counts_processes_not_messages() {
 
 /// Messages for future rounds are stored until they are needed, and messages for past rounds have no effect.
 #[test]
-fn part_e_keeps_what_comes_too_early_and_forgets_what_comes_too_late() {
+fn part_e_ben_or_stores_future_rounds_and_ignores_past_ones() {
     let size = Size { n: 3, f: 1 };
     let (mut solo, _) = p1_preferring_zero(size);
 
@@ -408,7 +408,7 @@ fn part_e_keeps_what_comes_too_early_and_forgets_what_comes_too_late() {
 /// p1 and p2 both report and propose 0, so p1 decides in round 1. It takes part in one more round, because p3
 /// may still need its messages, and then halts.
 #[test]
-fn part_e_goes_one_more_round_for_the_others() {
+fn part_e_ben_or_runs_one_more_round_after_deciding() {
     let size = Size { n: 3, f: 1 };
     let (mut solo, _) = p1_preferring_zero(size);
 
@@ -594,7 +594,7 @@ fn part_e_with_a_coin_the_same_weather_does_not() {
 /// With a deterministic coin, the model checker finds a schedule in which a round changes nothing. Such a
 /// round can repeat forever.
 #[test]
-fn part_e_without_a_coin_some_round_changes_nothing() {
+fn part_e_ben_or_with_a_stuck_coin_has_a_round_without_progress() {
     // The process adopts 1 in round 1, and has to flip its coin in round 2.
     let size = Size { n: 3, f: 1 };
     let initial = Zero;
@@ -637,7 +637,7 @@ fn part_e_without_a_coin_some_round_changes_nothing() {
 
 /// BO1 to BO6 hold in every schedule of 2 rounds among 3 processes with mixed initial values.
 #[test]
-fn part_e_no_schedule_of_three_processes_breaks_a_lemma() {
+fn part_e_ben_or_invariants_hold_in_every_schedule() {
     let roles = Roles::small();
     let bounds = roles.bounds();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);

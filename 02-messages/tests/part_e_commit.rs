@@ -161,7 +161,7 @@ fn to(nodes: &[NodeId], message: Message) -> Vec<(NodeId, Message)> {
 
 /// A new participant sends nothing, and sets a timer so that it does not wait forever.
 #[test]
-fn part_e_a_participant_says_nothing_before_it_is_asked() {
+fn part_e_new_participant_sends_nothing_and_sets_a_timer() {
     let make = || Node::Participant(Participant::new(COORDINATOR, vec![P[1]], Vote::Yes, pace()));
     let (solo, sent) = Solo::start(P[0], make);
     expect_sent("a participant sends nothing before it receives VoteReq", &sent, &[]);
@@ -173,7 +173,7 @@ fn part_e_a_participant_says_nothing_before_it_is_asked() {
 
 /// The coordinator syncs its Begin record, and then sends VoteReq to every participant.
 #[test]
-fn part_e_the_coordinator_asks_all_for_their_votes() {
+fn part_e_coordinator_syncs_begin_and_requests_all_votes() {
     let (solo, sent) = coordinator();
     expect_sent("phase 1 sends VoteReq to every participant", &sent, &to(&P, Message::VoteReq));
     expect_durable("(E8) the Begin record is durable before VoteReq is sent", &sent);
@@ -184,7 +184,7 @@ fn part_e_the_coordinator_asks_all_for_their_votes() {
 
 /// A participant syncs its Yes before sending it, and repeats it if VoteReq arrives again.
 #[test]
-fn part_e_a_yes_is_durable_before_it_is_said() {
+fn part_e_participant_syncs_its_yes_vote_before_sending_it() {
     let mut solo = participant(Vote::Yes);
     let sent = solo.receive(COORDINATOR, Message::VoteReq);
     expect_sent("a participant that can commit votes Yes", &sent, &[(COORDINATOR, Message::Yes)]);
@@ -209,7 +209,7 @@ fn part_e_a_yes_is_durable_before_it_is_said() {
 
 /// A participant that votes No aborts, and outputs that decision once.
 #[test]
-fn part_e_a_no_is_an_abort() {
+fn part_e_participant_that_votes_no_aborts() {
     let mut solo = participant(Vote::No);
     for _ in 0..2 {
         let sent = solo.receive(COORDINATOR, Message::VoteReq);
@@ -230,7 +230,7 @@ fn part_e_a_no_is_an_abort() {
 
 /// The coordinator needs a Yes from each distinct participant, and syncs its commit before sending it.
 #[test]
-fn part_e_commits_when_all_have_said_yes() {
+fn part_e_coordinator_commits_once_all_participants_vote_yes() {
     let (mut solo, _) = coordinator();
     for from in [P[0], P[1], P[0], P[1]] {
         let sent = solo.receive(from, Message::Yes);
@@ -260,7 +260,7 @@ fn part_e_commits_when_all_have_said_yes() {
 
 /// After one No, the abort goes to every participant, and is also the reply to a late Yes.
 #[test]
-fn part_e_one_no_aborts() {
+fn part_e_coordinator_aborts_after_one_no_vote() {
     let (mut solo, _) = coordinator();
     solo.receive(P[0], Message::Yes);
     let sent = solo.receive(P[1], Message::No);
@@ -290,7 +290,7 @@ fn part_e_one_no_aborts() {
 
 /// VoteReq and Commit are retransmitted to exactly the participants that have not answered.
 #[test]
-fn part_e_sends_again_to_those_that_are_silent() {
+fn part_e_coordinator_retransmits_only_to_silent_participants() {
     let (mut solo, _) = coordinator();
     solo.receive(P[1], Message::Yes);
     let (_, sent) = fire_timer("the coordinator retransmits while votes are missing", &mut solo);
@@ -338,7 +338,7 @@ fn part_e_sends_again_to_those_that_are_silent() {
 /// The coordinator receives a Yes and then an Ack from each of 3 participants. It logs End at the last Ack,
 /// and not again for a duplicate.
 #[test]
-fn part_e_end_is_logged_once() {
+fn part_e_coordinator_logs_end_once_after_the_last_ack() {
     let messages = votes_and_acks();
     let without_last_ack = &messages[..messages.len() - 1];
 
@@ -365,7 +365,7 @@ fn part_e_end_is_logged_once() {
 
 /// The coordinator aborts if votes are still missing at its timeout.
 #[test]
-fn part_e_does_not_wait_for_votes_for_ever() {
+fn part_e_coordinator_aborts_if_votes_time_out() {
     for yes_votes in 0..P.len() {
         let (mut solo, _) = coordinator();
         for from in &P[..yes_votes] {
@@ -389,7 +389,7 @@ fn part_e_does_not_wait_for_votes_for_ever() {
 
 /// A participant syncs a commit before each Ack, and does not acknowledge an abort.
 #[test]
-fn part_e_a_decision_is_noted_and_acknowledged() {
+fn part_e_participant_syncs_a_commit_before_acknowledging_it() {
     let mut solo = prepared();
     for _ in 0..2 {
         let sent = solo.receive(COORDINATOR, COMMIT);
@@ -427,7 +427,7 @@ fn part_e_a_decision_is_noted_and_acknowledged() {
 
 /// A participant in doubt asks for the decision at each of 30 timeouts, and never decides on its own.
 #[test]
-fn part_e_who_is_in_doubt_asks_and_decides_nothing() {
+fn part_e_participant_in_doubt_asks_and_never_decides_alone() {
     let mut solo = prepared();
     for _ in 0..30 {
         let (_, sent) = fire_timer("a participant in doubt keeps asking for the decision", &mut solo);
@@ -451,7 +451,7 @@ fn part_e_who_is_in_doubt_asks_and_decides_nothing() {
 
 /// A participant that times out before voting aborts, and then votes No even after a crash.
 #[test]
-fn part_e_who_was_not_asked_aborts_alone() {
+fn part_e_participant_aborts_if_it_times_out_before_voting() {
     let mut solo = participant(Vote::Yes);
     let (_, sent) = fire_timer("a participant does not wait forever for VoteReq", &mut solo);
     expect_sent("a participant that times out before voting sends nothing", &sent, &[]);
@@ -467,7 +467,7 @@ fn part_e_who_was_not_asked_aborts_alone() {
 
 /// A participant sends a peer the decision if it knows it or may still abort, and nothing if it is in doubt.
 #[test]
-fn part_e_a_participant_helps_another() {
+fn part_e_participant_answers_peers_in_cooperative_termination() {
     for decision in [Decision::Commit, Decision::Abort] {
         let mut solo = prepared();
         solo.receive(COORDINATOR, Message::Decided(decision));
@@ -504,7 +504,7 @@ fn part_e_a_participant_helps_another() {
 
 /// A coordinator that restarts without a commit record aborts, and does not request votes again.
 #[test]
-fn part_e_a_coordinator_presumes_abort() {
+fn part_e_restarted_coordinator_presumes_abort() {
     let (mut solo, _) = coordinator();
     solo.receive(P[0], Message::Yes);
     let sent = solo.crash_and_restart(DiskOutcome::LoseUnsynced);
@@ -536,7 +536,7 @@ fn part_e_a_coordinator_presumes_abort() {
 
 /// A commit survives a crash, and is retransmitted until every participant has acknowledged it.
 #[test]
-fn part_e_a_coordinator_remembers_its_commit() {
+fn part_e_coordinator_commit_survives_a_crash() {
     let mut solo = committed();
     solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_decisions("(AC2) a commit survives a crash, and is output again", &mut solo, &[Decision::Commit]);
@@ -567,7 +567,7 @@ fn part_e_a_coordinator_remembers_its_commit() {
 
 /// A participant that has voted Yes is still in doubt after a crash, and asks for the decision.
 #[test]
-fn part_e_a_participant_remembers_its_vote() {
+fn part_e_participant_yes_vote_survives_a_crash() {
     let mut solo = prepared();
     solo.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect_decisions("(E6) a participant that restarts in doubt decides nothing", &mut solo, &[]);
@@ -718,7 +718,7 @@ fn part_e_says_nothing_that_a_crash_can_take_back() {
 
 /// AC1 to AC3 and E6 to E8 hold in every schedule with 2 participants and 2 crashes.
 #[test]
-fn part_e_no_schedule_of_two_participants_and_two_crashes_breaks_a_condition() {
+fn part_e_atomic_commit_holds_in_every_schedule_with_two_crashes() {
     // The model checker would never finish if each duplicate made the log longer, so rule that out first.
     expect_duplicates_are_not_logged();
 
@@ -740,7 +740,7 @@ fn seen_by(trace: &Trace, node: &str) -> Vec<String> {
 /// The model checker finds two runs in which all participants block, one after a commit and one after an
 /// abort. The runs are indistinguishable to each participant, so no decision would be correct in both.
 #[test]
-fn part_e_two_phase_commit_blocks() {
+fn part_e_two_phase_commit_has_runs_that_block() {
     // The model checker would never finish if each duplicate made the log longer, so rule that out first.
     expect_duplicates_are_not_logged();
 

@@ -31,7 +31,7 @@ fn escaped(text: &str, element: Element) -> String {
 
 /// Each element escapes exactly the characters that the specification lists for it.
 #[test]
-fn part_a_each_element_has_its_own_escapes() {
+fn part_a_each_element_escapes_exactly_its_special_characters() {
     let rule =
         "a measurement escapes comma and space; keys and tag values also `=`; a string escapes `\"` and `\\`";
     expect(rule, r"a\,\ =".to_string(), escaped("a, =", Element::Measurement));
@@ -57,7 +57,7 @@ fn part_a_each_element_has_its_own_escapes() {
 
 /// Backslashes survive encoding, and are parsed as in the specification's table.
 #[test]
-fn part_a_a_backslash_is_doubled_only_where_it_would_escape() {
+fn part_a_backslashes_survive_escaping_and_unescaping() {
     let rule = "a backslash is doubled only before a backslash, before a special character, or at the end";
     for (text, line) in
         [(r"C:\temp", r"C:\temp"), (r"\\", r"\\\\"), (r"a\", r"a\\"), (r"a\,b", r"a\\\,b"), (r"\ ", r"\\\ ")]
@@ -81,7 +81,7 @@ fn part_a_a_backslash_is_doubled_only_where_it_would_escape() {
 
 /// `unescape` stops at the first unescaped special character, and reports how many bytes it consumed.
 #[test]
-fn part_a_an_element_ends_at_the_first_character_that_means_something() {
+fn part_a_unescape_stops_at_first_unescaped_special_character() {
     let rule = "an element ends before the first unescaped special character";
     for (rest, element, text, length) in [
         ("cpu,host=a v=1", Element::Measurement, "cpu", 3),
@@ -111,7 +111,7 @@ fn part_a_an_element_ends_at_the_first_character_that_means_something() {
 
 /// Floats, the full ranges of signed and unsigned integers, and all ten spellings of booleans are parsed.
 #[test]
-fn part_a_values_are_read_as_the_specification_lists_them() {
+fn part_a_float_integer_and_boolean_field_values_are_parsed() {
     let rule = |text| format!("`{text}` is a valid value");
     for word in ["t", "T", "true", "True", "TRUE"] {
         expect(rule(word), Some(Value::Boolean(true)), number::parse(word));
@@ -139,7 +139,7 @@ fn part_a_values_are_read_as_the_specification_lists_them() {
 
 /// Near misses such as `NaN`, `+1i` and `1e999` are rejected.
 #[test]
-fn part_a_what_is_no_value_is_refused() {
+fn part_a_malformed_field_values_are_rejected() {
     for text in [
         "",
         "i",
@@ -184,7 +184,7 @@ fn part_a_what_is_no_value_is_refused() {
 
 /// Finite floats survive encoding and parsing bit for bit; NaN and the infinities are rejected.
 #[test]
-fn part_a_a_float_is_written_so_that_it_is_read_as_itself() {
+fn part_a_floats_round_trip_bit_for_bit() {
     let examples = [
         0.0,
         -0.0,
@@ -234,7 +234,7 @@ fn part_a_a_float_is_written_so_that_it_is_read_as_itself() {
 
 /// Timestamps convert to and from all four precisions, and round toward the past.
 #[test]
-fn part_a_a_time_is_what_its_precision_says() {
+fn part_a_timestamps_convert_to_and_from_each_precision() {
     use Precision::{Microseconds, Milliseconds, Nanoseconds, Seconds};
     let rule = "a timestamp is converted between its precision and nanoseconds";
     for (precision, time_ns) in
@@ -287,7 +287,7 @@ fn part_a_a_time_is_what_its_precision_says() {
 
 /// Timestamps outside the database's range are errors, and no conversion overflows.
 #[test]
-fn part_a_a_moment_that_the_database_has_not_is_refused() {
+fn part_a_timestamp_out_of_range_is_rejected() {
     let last = 9_223_372_036_854_775_806;
     expect("the last timestamp of TIMES_NS is valid", Ok(last), Precision::Nanoseconds.to_ns(last));
     expect("the first timestamp of TIMES_NS is valid", Ok(-last), Precision::Nanoseconds.from_ns(-last));
@@ -316,7 +316,7 @@ fn part_a_a_moment_that_the_database_has_not_is_refused() {
 
 /// The examples of the specification are encoded byte for byte.
 #[test]
-fn part_a_a_point_is_written_as_the_specification_shows() {
+fn part_a_points_encode_as_in_the_specification_examples() {
     let rule = "a line is the measurement, the sorted tags, the sorted fields and the timestamp";
     let point = Point::new("myMeasurement")
         .tag("tag2", "value2")
@@ -348,7 +348,7 @@ fn part_a_a_point_is_written_as_the_specification_shows() {
 
 /// Each kind of point that cannot be encoded gives the matching error.
 #[test]
-fn part_a_what_has_no_line_is_refused() {
+fn part_a_unencodable_points_are_rejected() {
     let field = |point: Point| point.field("f", 1.0);
     let is = |error: fn(&LineError) -> bool, point: Point, what: &str| {
         let got = write(&point);
@@ -421,7 +421,7 @@ fn part_a_what_has_no_line_is_refused() {
 
 /// The limits on strings, index keys and lines are exact, both when encoding and when parsing.
 #[test]
-fn part_a_nothing_is_longer_than_it_may_be() {
+fn part_a_length_limits_are_exact_when_encoding_and_parsing() {
     let rule = "a string has at most 65,536 bytes, and an index key (measurement, tags, 4 bytes, field key) at most 65,535";
     let text = |length| Point::new("m").field("f", "x".repeat(length));
     expect_that(
@@ -542,7 +542,7 @@ fn check_that_the_limits_count_encoded_bytes() {
 
 /// Lines with escapes in every element or with extra spaces are parsed; comments and blank lines give no point.
 #[test]
-fn part_a_a_line_is_read_as_it_was_meant() {
+fn part_a_valid_lines_are_parsed_into_points() {
     let rule = "a line is parsed into its measurement, tags, fields and timestamp";
     expect(rule, Point::new("m").field("f", 1.0), read("m f=1"));
     expect(rule, Point::new("m").field("f", 1.0).at(-5), read("m f=1 -5\r\n"));
@@ -588,7 +588,7 @@ fn part_a_a_line_is_read_as_it_was_meant() {
 
 /// 24 syntax errors are reported at the right byte, and 7 empty elements are reported as empty.
 #[test]
-fn part_a_a_line_that_is_none_is_refused_where_it_goes_wrong() {
+fn part_a_syntax_errors_are_reported_at_the_right_byte() {
     let at = |line: &str| match parse(line) {
         Err(LineError::Malformed { at, .. }) => at,
         got => panic!(
@@ -647,7 +647,7 @@ fn part_a_a_line_that_is_none_is_refused_where_it_goes_wrong() {
 
 /// A duplicate tag key or field key in a line is an error.
 #[test]
-fn part_a_what_comes_twice_is_refused() {
+fn part_a_duplicate_tag_or_field_key_is_rejected() {
     let rule = "a duplicate tag key or field key is an error";
     expect(rule, Err(LineError::Twice(Element::TagKey, "a".into())), parse("m,a=1,b=2,a=1 f=1"));
     expect(rule, Err(LineError::Twice(Element::FieldKey, "f".into())), parse("m f=1,f=1"));
@@ -713,7 +713,7 @@ proptest! {
 
     /// 2,000 random points that are full of special characters round-trip through one line each.
     #[test]
-    fn part_a_what_is_written_is_read_as_it_was(point in point()) {
+    fn part_a_random_points_round_trip_through_line_protocol(point in point()) {
         let line = line(&point);
         expect(format!("`{line}` parses back to the point that was written"), &point, &read(&line));
         expect_that("a point is encoded as one line", "no line break", !line.contains(['\n', '\r']), &line);
@@ -722,7 +722,7 @@ proptest! {
 
     /// 2,000 random strings cause no panic, and any point parsed from them round-trips.
     #[test]
-    fn part_a_whatever_comes_is_a_point_or_an_error(line in ".{0,60}") {
+    fn part_a_parser_never_panics_on_random_strings(line in ".{0,60}") {
         if let Ok(Some(point)) = parse(&line)
             && let Ok(again) = write(&point)
         {
@@ -732,7 +732,7 @@ proptest! {
 
     /// 2,000 lines with one corrupted character cause no panic, and any point parsed from them round-trips.
     #[test]
-    fn part_a_a_line_that_is_changed_is_a_point_or_an_error(point in point(), at in any::<prop::sample::Index>(), with in "[,= \\\\\"#\ni1]") {
+    fn part_a_parser_never_panics_on_corrupted_lines(point in point(), at in any::<prop::sample::Index>(), with in "[,= \\\\\"#\ni1]") {
         let mut chars: Vec<char> = line(&point).chars().collect();
         let at = at.index(chars.len());
         chars[at] = with.chars().next().unwrap_or(' ');

@@ -62,7 +62,7 @@ fn without_blocking<T: Send + 'static>(
 
 /// A full queue drops and counts new items without blocking, and delivers the accepted ones in order.
 #[test]
-fn part_b_what_has_no_room_is_dropped_and_counted() {
+fn part_b_full_queue_drops_and_counts_new_items() {
     let (offer, take) = bounded(3);
     let offers = offer.clone();
     let room = without_blocking("`offer` never blocks", "`offer`", move || {
@@ -89,7 +89,7 @@ fn part_b_what_has_no_room_is_dropped_and_counted() {
 
 /// `take` returns at most the requested number of items, and leaves the rest in the queue.
 #[test]
-fn part_b_what_is_taken_makes_room() {
+fn part_b_take_respects_its_limit_and_frees_queue_capacity() {
     let (offer, take) = bounded(2);
     let (first, second) =
         without_blocking("`take` does not block when items are queued", "`offer` or `take`", move || {
@@ -147,7 +147,7 @@ fn check_a_queue_until_its_sender_is_gone() {
 
 /// `take` waits for the first item, but no longer than its timeout.
 #[test]
-fn part_b_to_take_waits_for_the_first_and_no_longer_than_its_bound() {
+fn part_b_take_waits_for_the_first_item_until_its_timeout() {
     let (offer, take) = bounded::<u32>(2);
     const WAIT: Duration = Duration::from_millis(20);
     let (nothing, took, take) =
@@ -166,7 +166,7 @@ fn part_b_to_take_waits_for_the_first_and_no_longer_than_its_bound() {
 
 /// Offers are dropped and counted once the receiver is gone.
 #[test]
-fn part_b_after_the_end_all_is_dropped_and_counted() {
+fn part_b_queue_drops_and_counts_offers_once_receiver_is_gone() {
     let (offer, take) = bounded(2);
     drop(take);
     let room = offer.offer(1);
@@ -183,7 +183,7 @@ fn part_b_after_the_end_all_is_dropped_and_counted() {
 
 /// Each of 80,000 offers from four threads is counted once, and every accepted item is delivered.
 #[test]
-fn part_b_nothing_is_counted_twice_by_many_threads() {
+fn part_b_concurrent_offers_are_each_counted_once() {
     const EACH: u64 = 20_000;
     let (offer, take) = bounded(64);
     let threads: Vec<_> = (0..4)
@@ -215,7 +215,7 @@ fn part_b_nothing_is_counted_twice_by_many_threads() {
 
 /// Timestamps are unique when the clock stands still or goes back, also for 20,000 calls from four threads.
 #[test]
-fn part_b_no_two_stamps_are_the_same() {
+fn part_b_timestamps_are_unique_even_if_the_clock_goes_back() {
     let stamps = Stamps::default();
     let given: Vec<i64> =
         [100, 100, 100, 200, 150, 201, 202, -5].into_iter().map(|now| stamps.next(now)).collect();
@@ -334,7 +334,7 @@ fn irregular(count: u64) -> Vec<u64> {
 
 /// For 10,000 irregular latencies, each percentile is at most 0.1% above the exact one, and the mean is exact.
 #[test]
-fn part_b_a_histogram_knows_percentiles_to_one_in_a_thousand() {
+fn part_b_histogram_percentiles_are_within_a_tenth_of_a_percent() {
     let mut values = irregular(10_000);
     let mut latencies = Latencies::default();
     for ns in &values {
@@ -367,7 +367,7 @@ fn part_b_a_histogram_knows_percentiles_to_one_in_a_thousand() {
 
 /// An empty histogram has no percentiles, and a latency of 0 is recorded.
 #[test]
-fn part_b_of_nothing_there_are_no_percentiles() {
+fn part_b_empty_histogram_has_no_percentiles() {
     let mut latencies = Latencies::default();
     expect("an empty histogram has no percentiles", None, latencies.percentiles());
     latencies.record(0);
@@ -394,7 +394,7 @@ fn part_b_of_nothing_there_are_no_percentiles() {
 
 /// Latencies above one hour are recorded as one hour, and counted separately.
 #[test]
-fn part_b_what_is_too_long_counts_as_the_longest_and_is_counted() {
+fn part_b_histogram_clamps_and_counts_latencies_above_its_range() {
     let mut latencies = Latencies::default();
     for ns in [5, LONGEST_NS, LONGEST_NS + 1, u64::MAX] {
         latencies.record(ns);
@@ -419,7 +419,7 @@ fn part_b_what_is_too_long_counts_as_the_longest_and_is_counted() {
 
 /// Merging two histograms gives the same statistics as recording everything in one.
 #[test]
-fn part_b_histograms_add_up() {
+fn part_b_merged_histograms_equal_one_combined_histogram() {
     let mut one = Latencies::default();
     let mut two = Latencies::default();
     let mut all = Latencies::default();
@@ -499,7 +499,7 @@ impl Sink for BlockingSink {
 
 /// While the sink is blocked, 100 points are recorded without blocking: 10 are queued and 90 are dropped.
 #[test]
-fn part_b_a_sink_that_hangs_stops_nobody() {
+fn part_b_blocked_sink_does_not_block_recording() {
     let (blocked_tx, blocked_rx) = channel();
     let (go, release) = channel();
     let inner = MemorySink::default();
@@ -538,7 +538,7 @@ fn part_b_a_sink_that_hangs_stops_nobody() {
 
 /// Points and latencies that are recorded after shutdown are dropped and counted.
 #[test]
-fn part_b_what_comes_after_the_end_is_dropped_and_counted() {
+fn part_b_points_recorded_after_shutdown_are_dropped_and_counted() {
     let (recorder, drain) = Recorder::start(MemorySink::default(), options(10));
     let latency = expect_ok("a latency meter can be registered", "Ok", recorder.latency("l", &[]));
     let summary = finish(drain);
@@ -607,7 +607,7 @@ fn part_b_counters_gauges_and_latencies_become_points() {
 
 /// Three points recorded within one clock tick get three different timestamps.
 #[test]
-fn part_b_points_without_a_time_get_different_ones() {
+fn part_b_points_in_one_clock_tick_get_distinct_timestamps() {
     let sink = MemorySink::default();
     let (recorder, drain) = Recorder::start(sink.clone(), options(10));
     for _ in 0..3 {
@@ -624,7 +624,7 @@ fn part_b_points_without_a_time_get_different_ones() {
 
 /// The number of meters is limited, and a name belongs to one kind of meter.
 #[test]
-fn part_b_there_are_so_many_meters_and_each_is_of_one_kind() {
+fn part_b_meters_are_limited_and_each_name_has_one_kind() {
     let (recorder, drain) = Recorder::start(MemorySink::default(), options(10));
     expect_ok("a counter can be registered", "Ok", recorder.counter("a", &[]));
     expect(
@@ -675,7 +675,7 @@ impl Sink for FailingSink {
 
 /// Points that a sink fails to write are counted as lost, with the reason.
 #[test]
-fn part_b_what_a_sink_cannot_take_is_counted_as_lost() {
+fn part_b_points_that_the_sink_fails_to_write_count_as_lost() {
     let (recorder, drain) = Recorder::start(FailingSink { hangs: None }, options(10));
     for number in 0..5 {
         recorder.point(point(number));
@@ -693,7 +693,7 @@ fn part_b_what_a_sink_cannot_take_is_counted_as_lost() {
 
 /// Shutdown returns even if the sink is blocked forever.
 #[test]
-fn part_b_an_end_is_bounded_also_where_the_sink_hangs() {
+fn part_b_shutdown_returns_even_if_the_sink_is_blocked() {
     let (_never, hangs) = channel();
     let (recorder, drain) = Recorder::start(FailingSink { hangs: Some(hangs) }, options(10));
     recorder.point(point(1));

@@ -43,7 +43,7 @@ fn write(sink: &mut FileSink, numbers: std::ops::RangeInclusive<u64>) {
 
 /// Every batch is written to the file immediately, one point per line, and can be read back.
 #[test]
-fn part_c_what_is_written_is_read_back() {
+fn part_c_points_written_to_a_file_are_read_back() {
     let dir = temp_dir();
     let path = dir.path().join("run.lp");
     let mut sink = expect_ok("the file can be created", "a file", FileSink::create(&path));
@@ -90,7 +90,7 @@ fn check_that_a_batch_is_written_as_it_is() {
 
 /// A point that cannot be encoded is counted, and the rest of its batch is written.
 #[test]
-fn part_c_a_point_without_a_line_is_refused_and_the_others_are_written() {
+fn part_c_file_sink_skips_and_counts_an_unencodable_point() {
     let dir = temp_dir();
     let path = dir.path().join("run.lp");
     let mut sink = expect_ok("the file can be created", "a file", FileSink::create(&path));
@@ -117,7 +117,7 @@ fn part_c_a_point_without_a_line_is_refused_and_the_others_are_written() {
 
 /// Bytes after the last newline are not part of any complete line.
 #[test]
-fn part_c_whole_lines_end_with_their_last_break() {
+fn part_c_complete_lines_end_at_the_last_newline() {
     let rule = "complete lines end after the last newline";
     for (bytes, whole) in [
         ("", None),
@@ -143,7 +143,7 @@ fn part_c_whole_lines_end_with_their_last_break() {
 
 /// A torn last line is reported and skipped even if it parses, but a line that lacks only its newline is read.
 #[test]
-fn part_c_a_torn_line_is_named_and_no_point() {
+fn part_c_torn_last_line_is_reported_and_skipped() {
     let dir = temp_dir();
     let path = dir.path().join("run.lp");
     // The torn last line would parse as a point with a much earlier timestamp.
@@ -211,7 +211,7 @@ fn part_c_a_torn_line_is_named_and_no_point() {
 
 /// Appending after a crash first removes the torn line, even one of 200,000 bytes.
 #[test]
-fn part_c_a_file_goes_on_after_a_crash() {
+fn part_c_append_after_a_crash_removes_the_torn_line() {
     let dir = temp_dir();
     for torn in ["", "delivery seq=9", &"x".repeat(200_000)] {
         let path = dir.path().join("run.lp");
@@ -239,7 +239,7 @@ fn part_c_a_file_goes_on_after_a_crash() {
 
 /// A file that another sink has locked is refused, and errors suggest a fix.
 #[test]
-fn part_c_two_programs_do_not_write_into_each_others_lines() {
+fn part_c_file_locked_by_another_sink_is_refused() {
     let dir = temp_dir();
     let path = dir.path().join("run.lp");
     let first = expect_ok("the file can be created", "a file", FileSink::create(&path));
@@ -262,7 +262,7 @@ fn part_c_two_programs_do_not_write_into_each_others_lines() {
 
 /// Malformed lines, including invalid UTF-8, are counted and reported by number, and the other lines are read.
 #[test]
-fn part_c_bad_lines_are_passed_over_counted_and_named() {
+fn part_c_malformed_lines_are_skipped_counted_and_reported() {
     let text = b"# a comment\n\nm f=1 1\nm f=x 2\nm f=\xff 3\r\nm f=2 4\r\nnonsense\n";
     let mut points = Vec::new();
     let reading = read_from(&text[..], Precision::Seconds, |point| points.push(point));
@@ -327,7 +327,7 @@ fn part_c_bad_lines_are_passed_over_counted_and_named() {
 
 /// Lines of 3 MiB are skipped, and the lines around them are read.
 #[test]
-fn part_c_a_line_without_end_does_not_fill_the_memory() {
+fn part_c_overlong_lines_are_skipped_with_bounded_memory() {
     let long = "x".repeat(3 << 20);
     let text = format!("m f=1 1\n{long}\nm f=2 2\n{long}");
     let mut times = Vec::new();
@@ -356,7 +356,7 @@ fn by_definition(values: &[f64], hundredths: usize) -> f64 {
 
 /// For 11 sample sizes from 1 to 250, the percentiles match their definition.
 #[test]
-fn part_c_percentiles_are_what_their_definition_says() {
+fn part_c_percentiles_match_the_nearest_rank_definition() {
     for count in [1, 2, 3, 4, 9, 10, 11, 99, 100, 101, 250] {
         let mut values: Vec<f64> =
             (0..count).map(|number| f64::from(number * number * 7919 % 1009 - 300)).collect();
@@ -409,7 +409,7 @@ fn part_c_percentiles_are_what_their_definition_says() {
 
 /// Ranks are exact at their boundaries, for any count up to `usize::MAX`.
 #[test]
-fn part_c_a_rank_is_exact_for_any_number_of_values() {
+fn part_c_nearest_rank_is_exact_for_any_number_of_values() {
     let rule = "the index is ceil(count × hundredths / 10,000) − 1, within 0..count";
     for (count, hundredths, rank) in [
         (0, 5000, None),
@@ -463,7 +463,7 @@ fn query() -> Query {
 
 /// A time range includes its start and excludes its end.
 #[test]
-fn part_c_a_range_has_its_beginning_and_not_its_end() {
+fn part_c_time_range_includes_its_start_and_excludes_its_end() {
     let points: Vec<Point> = (0..10)
         .map(|time| delivery("a", "x", time, 1))
         .chain([Point::new("delivery").field("latency_ns", 1.0)])
@@ -503,7 +503,7 @@ fn part_c_a_range_has_its_beginning_and_not_its_end() {
 
 /// A point is selected only if it matches the measurement and every tag of the filter.
 #[test]
-fn part_c_a_filter_takes_those_with_the_tag() {
+fn part_c_filter_matches_measurement_tags_and_time_range() {
     let points = [
         delivery("a", "x", 1, 1),
         delivery("a", "y", 2, 1),
@@ -589,7 +589,7 @@ fn check_that_every_condition_counts() {
 
 /// Points are grouped by zero, one or two tags, and a missing tag counts as an empty value.
 #[test]
-fn part_c_points_are_put_into_groups_by_their_tags() {
+fn part_c_points_are_grouped_by_their_tags() {
     let no_tag = Point::new("delivery").field("latency_ns", 5_u64).at(9);
     let points = [delivery("b", "x", 1, 1), delivery("a", "x", 2, 2), delivery("a", "y", 3, 3), no_tag];
     let by = |tags: &[&str]| {
@@ -631,7 +631,7 @@ fn part_c_points_are_put_into_groups_by_their_tags() {
 
 /// Points without a numeric field or a timestamp are counted, but give no sample.
 #[test]
-fn part_c_what_has_no_number_is_counted_and_left_out() {
+fn part_c_points_without_number_or_timestamp_give_no_sample() {
     let text = Point::new("delivery").field("latency_ns", "fast").at(1);
     let points = [
         delivery("a", "x", 1, 7),
@@ -669,7 +669,7 @@ fn samples(times: &[i64]) -> Vec<Sample> {
 
 /// The rate counts intervals, is absent for a time span of 0, and does not overflow.
 #[test]
-fn part_c_a_rate_is_of_the_pauses_between() {
+fn part_c_rate_is_intervals_divided_by_the_time_span() {
     let second = 1_000_000_000;
     let rate = |times: &[i64]| figures(&samples(times)).and_then(|figures| figures.rate);
     expect(
@@ -723,7 +723,7 @@ fn part_c_a_rate_is_of_the_pauses_between() {
 
 /// Windows start at multiples of their length, also before 1970, and every sample is in exactly one.
 #[test]
-fn part_c_windows_begin_at_multiples_of_their_length() {
+fn part_c_time_windows_start_at_multiples_of_their_length() {
     let windows = |times: &[i64], every| -> Vec<(i64, u64, f64)> {
         downsample(&samples(times), every)
             .into_iter()

@@ -26,7 +26,7 @@ fn exchange(offset: i64, outbound: i64, processing: i64, inbound: i64) -> Exchan
 
 /// The round-trip delay excludes the server's processing time, and is independent of the offset.
 #[test]
-fn part_d_the_delay_is_without_the_time_at_the_server() {
+fn part_d_round_trip_delay_excludes_server_processing_time() {
     expect(
         "the delay excludes the server's processing time",
         Some(300),
@@ -48,7 +48,7 @@ fn part_d_the_delay_is_without_the_time_at_the_server() {
 
 /// With symmetric delays, the estimate equals the true offset.
 #[test]
-fn part_d_equal_ways_give_the_offset_itself() {
+fn part_d_symmetric_delays_give_the_true_clock_offset() {
     for offset in [0, 1, -1, 5_000_000_000, -5_000_000_000] {
         let got = exchange(offset, 400, 30, 400).offset().map(|offset| offset.offset_ns);
         expect("with symmetric delays, the estimate equals the true offset", Some(offset), got);
@@ -64,7 +64,7 @@ fn part_d_equal_ways_give_the_offset_itself() {
 
 /// If one direction has all of the delay, the error is half the delay, and so is the bound.
 #[test]
-fn part_d_the_error_is_half_the_delay() {
+fn part_d_offset_error_is_at_most_half_the_round_trip_delay() {
     let asymmetric = exchange(0, 1000, 0, 0).offset();
     expect_that(
         "if one direction has all of a 1000 ns delay, the estimate is off by half of it, and the bound covers that",
@@ -88,7 +88,7 @@ fn part_d_the_error_is_half_the_delay() {
 
 /// Exchanges with negative durations are invalid, and no timestamp causes an overflow.
 #[test]
-fn part_d_what_cannot_be_is_no_exchange() {
+fn part_d_exchange_with_negative_delay_is_rejected() {
     let rule = "an exchange with a negative duration or an overflowing delay is invalid";
     for wrong in [
         Exchange { t1: 100, t2: 100, t3: 300, t4: 200 },
@@ -113,7 +113,7 @@ fn part_d_what_cannot_be_is_no_exchange() {
 
 /// In 10,000 random exchanges, the true offset is within the bound, and the bound is not needlessly wide.
 #[test]
-fn part_d_the_true_offset_is_within_the_bound() {
+fn part_d_true_clock_offset_is_within_the_error_bound() {
     let mut random = Random::new(7, Purpose::Network);
     let mut large_errors = 0;
     for _ in 0..10_000 {
@@ -159,7 +159,7 @@ fn check_that_the_bound_covers_rounding() {
 
 /// The fastest valid exchange provides the estimate.
 #[test]
-fn part_d_the_best_of_several_is_the_quickest() {
+fn part_d_fastest_valid_exchange_provides_the_offset_estimate() {
     let several = [exchange(50, 900, 10, 100), exchange(50, 30, 10, 40), exchange(50, 0, 10, 3000)];
     let quickest = several[1].offset();
     expect("the best estimate is the one with the smallest error bound", quickest, best(&several));
@@ -195,7 +195,7 @@ fn part_d_the_best_of_several_is_the_quickest() {
 
 /// The estimate for a whole run tightly covers those from before and after it, even at the limits of `i64`.
 #[test]
-fn part_d_what_holds_throughout_covers_before_and_after() {
+fn part_d_offset_for_a_run_covers_estimates_before_and_after() {
     let offset = |offset_ns, error_ns| Offset { offset_ns, error_ns };
     for (before, after) in [
         (offset(0, 10), offset(0, 10)),
@@ -241,7 +241,7 @@ fn part_d_what_holds_throughout_covers_before_and_after() {
 
 /// One-way latency is corrected by the offset, and is not clamped to 0.
 #[test]
-fn part_d_one_way_is_by_one_clock() {
+fn part_d_one_way_latency_is_corrected_by_the_clock_offset() {
     let rule = "the receive time is converted to the sender's clock before subtracting";
     expect(rule, 250, one_way_ns(1000, 250, Offset { offset_ns: 1000, error_ns: 5 }));
     expect(rule, 250, one_way_ns(1000, 2250, Offset { offset_ns: -1000, error_ns: 5 }));
@@ -281,7 +281,7 @@ fn part_d_one_way_is_by_one_clock() {
 
 /// Equal machine ids mean a shared clock, and an empty id matches nothing.
 #[test]
-fn part_d_one_machine_has_one_clock() {
+fn part_d_equal_machine_ids_mean_a_shared_clock() {
     for (rule, ours, theirs, same) in [
         ("equal machine ids mean the same clock", "a1b2", "a1b2", true),
         ("different machine ids mean different clocks", "a1b2", "a1b3", false),
@@ -300,7 +300,7 @@ fn part_d_one_machine_has_one_clock() {
 
 /// A reply to a different request is ignored, and malformed messages are errors.
 #[test]
-fn part_d_a_reply_is_to_its_request() {
+fn part_d_time_reply_to_another_request_is_ignored() {
     let reply = Reply { t1: 10, t2: 20, t3: 30, machine: "m".into() };
     expect(
         "a reply with the request's t1 completes the exchange",
@@ -340,7 +340,7 @@ fn part_d_a_reply_is_to_its_request() {
 
 /// Eight exchanges with a local time server give a bound that contains the true offset, 0.
 #[test]
-fn part_d_a_clock_of_this_machine_is_asked_and_is_ours() {
+fn part_d_local_time_server_gives_an_offset_bound_around_zero() {
     let clock = expect_ok("the time server starts", "a server", Clock::bind("tcp://127.0.0.1:0"));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let answer = runtime.block_on(async {
@@ -373,7 +373,7 @@ fn part_d_a_clock_of_this_machine_is_asked_and_is_ours() {
 
 /// Samples round-trip, and are decoded as big-endian.
 #[test]
-fn part_d_a_sample_is_read_as_it_was_written() {
+fn part_d_sample_survives_encoding_and_decoding() {
     let longest_name = "n".repeat(255);
     for (end, number, sent_ns, publisher, size) in [
         (false, 1, 1_556_813_561_098_000_000, "pub1", 64),
@@ -404,7 +404,7 @@ fn part_d_a_sample_is_read_as_it_was_written() {
 
 /// Truncated, corrupted and oversized messages are errors.
 #[test]
-fn part_d_what_is_no_sample_is_an_error() {
+fn part_d_malformed_sample_is_rejected() {
     for end in [false, true] {
         check_damaged_messages(end);
     }

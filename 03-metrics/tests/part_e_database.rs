@@ -48,7 +48,7 @@ fn target(url: &str) -> Target {
 
 /// The token is sent in requests, but redacted in Debug output and in server messages.
 #[test]
-fn part_e_a_token_is_never_shown() {
+fn part_e_token_is_redacted_in_debug_output_and_messages() {
     let token = expect_ok(
         "a trailing newline is not part of the token",
         "a token",
@@ -80,7 +80,7 @@ fn part_e_a_token_is_never_shown() {
 
 /// A token with spaces, control characters or non-ASCII characters is rejected without being printed.
 #[test]
-fn part_e_a_token_that_no_header_can_hold_is_refused_unseen() {
+fn part_e_invalid_token_is_rejected_without_being_printed() {
     for wrong in [
         "s3cr3t token",
         "s3cr3t\r\nX-Evil: 1",
@@ -118,7 +118,7 @@ fn part_e_a_token_that_no_header_can_hold_is_refused_unseen() {
 
 /// Addresses with ports, paths and IPv6 hosts are parsed; TLS, credentials and 10 malformed URLs are rejected.
 #[test]
-fn part_e_an_address_is_read_or_refused_with_what_to_do() {
+fn part_e_server_url_is_parsed_or_rejected_with_advice() {
     let read = |text: &str| {
         text.parse::<Address>()
             .map(|address| (address.host.clone(), address.port, address.prefix.clone(), address.to_string()))
@@ -176,7 +176,7 @@ fn part_e_an_address_is_read_or_refused_with_what_to_do() {
 
 /// The organization and the bucket are percent-encoded, and the request states its host and length.
 #[test]
-fn part_e_a_request_says_where_its_lines_belong() {
+fn part_e_write_request_names_the_organization_and_bucket() {
     expect(
         "every byte except letters, digits and `-._~` is percent-encoded",
         "a%26b%20%C3%BC%2F%25~-._0".to_string(),
@@ -213,7 +213,7 @@ fn part_e_a_request_says_where_its_lines_belong() {
 
 /// A response head is parsed as soon as it is complete, with case-insensitive header names.
 #[test]
-fn part_e_a_head_is_read_once_it_is_whole() {
+fn part_e_response_head_is_parsed_once_it_is_complete() {
     let bytes = b"HTTP/1.1 429 Too Many Requests\r\nretry-AFTER: 7\r\nDate: Sun, 06 Nov 1994 08:49:37 GMT\r\nContent-Length: 3\r\nX-Influxdb-Version: v2.7.1\r\n\r\nabcHTTP";
     for length in 0..bytes.len() - 7 {
         expect(format!("the first {length} bytes are an incomplete head"), Ok(None), head(&bytes[..length]));
@@ -302,7 +302,7 @@ fn check_that_header_names_match_exactly() {
 
 /// The head determines how the body ends and whether the connection is reusable; Retry-After is read as seconds.
 #[test]
-fn part_e_a_body_ends_as_its_head_says() {
+fn part_e_response_head_determines_how_the_body_ends() {
     let read = |text: &str| {
         let head = head(text.as_bytes()).and_then(|head| head.ok_or(NotHttp::Other(text.to_string())));
         let head = expect_ok("a complete head is parsed", "a head", head);
@@ -383,7 +383,7 @@ fn part_e_a_body_ends_as_its_head_says() {
 
 /// TLS, SSH and other responses that are not HTTP/1.x are rejected, and so is an overlong head.
 #[test]
-fn part_e_what_does_not_speak_http_is_found_out() {
+fn part_e_non_http_response_is_rejected() {
     expect("a TLS alert is recognized", Err(NotHttp::Tls), head(&[0x15, 0x03, 0x01, 0, 2, 2, 70]));
     for other in [
         &b"SSH-2.0-OpenSSH_9.2\r\n"[..],
@@ -434,7 +434,7 @@ fn part_e_what_does_not_speak_http_is_found_out() {
 
 /// Each status gives the right verdict, and a 400 rejects lines only if its body blames one.
 #[test]
-fn part_e_a_status_says_what_to_do() {
+fn part_e_each_http_status_gives_the_right_verdict() {
     for status in [200, 204, 299] {
         expect(
             format!("{status} means that the batch was accepted"),
@@ -548,7 +548,7 @@ fn check_that_other_statuses_decide_alone() {
 
 /// The backoff doubles up to its maximum, with jitter between half and all of the nominal delay.
 #[test]
-fn part_e_pauses_double_up_to_the_longest_and_are_drawn() {
+fn part_e_backoff_doubles_up_to_its_maximum_with_jitter() {
     let mut backoff = Backoff::new(100, 10_000, 7);
     for (failures, whole) in [
         (1, 100),
@@ -603,7 +603,7 @@ fn part_e_pauses_double_up_to_the_longest_and_are_drawn() {
 
 /// Retry-After is honored, up to five minutes.
 #[test]
-fn part_e_what_the_server_asks_for_is_heeded_up_to_a_bound() {
+fn part_e_retry_after_is_honored_up_to_a_limit() {
     let mut backoff = Backoff::new(100, 10_000, 7);
     expect("Retry-After: 7 gives a delay of 7 s, in microseconds", 7 * SECOND, backoff.pause_us(1, Some(7)));
     let short = backoff.pause_us(9, Some(0));
@@ -671,7 +671,7 @@ fn expect_send(delivery: &Delivery, now_us: u64, end: u64) -> Batch {
 
 /// Without failures, each line is sent once, in order.
 #[test]
-fn part_e_lines_are_sent_in_order_and_once() {
+fn part_e_lines_are_sent_once_and_in_order_without_failures() {
     let mut delivery = delivery(20);
     for (from, to) in [(0, 80), (80, 160), (160, 200)] {
         let batch = expect_send(&delivery, 0, 200);
@@ -699,7 +699,7 @@ fn part_e_lines_are_sent_in_order_and_once() {
 
 /// Consecutive failures back off exponentially, Retry-After is honored, and a success resets the backoff.
 #[test]
-fn part_e_a_server_that_cannot_now_is_asked_again_after_a_pause() {
+fn part_e_failed_requests_back_off_until_one_succeeds() {
     let mut delivery = delivery(5);
     let mut now = 0;
     for failure in 1..=6_u32 {
@@ -749,7 +749,7 @@ fn part_e_a_server_that_cannot_now_is_asked_again_after_a_pause() {
 
 /// After a possible server crash, exactly the unsettled lines are sent again.
 #[test]
-fn part_e_what_a_dead_server_had_just_acknowledged_is_sent_again() {
+fn part_e_unsettled_lines_are_resent_after_a_server_crash() {
     let mut delivery = delivery(24);
     let first = expect_send(&delivery, 0, 240);
     delivery.answered(0, first, Verdict::Taken);
@@ -806,7 +806,7 @@ fn check_that_a_busy_server_may_crash_too() {
 
 /// Delivery finishes even if the server closes the connection after every response.
 #[test]
-fn part_e_a_server_that_ends_every_connection_is_got_past() {
+fn part_e_delivery_finishes_if_server_closes_every_connection() {
     let mut delivery = delivery(40);
     let mut now_us = 0;
     let mut requests = 0;
@@ -844,7 +844,7 @@ fn check_that_a_rewind_keeps_earlier_acknowledgments() {
 
 /// A busy server does not cause acknowledged lines to be sent again.
 #[test]
-fn part_e_a_server_that_is_only_busy_has_lost_nothing() {
+fn part_e_busy_server_causes_no_resend_of_acknowledged_lines() {
     let mut delivery = delivery(16);
     let first = expect_send(&delivery, 0, 160);
     delivery.answered(0, first, Verdict::Taken);
@@ -855,7 +855,7 @@ fn part_e_a_server_that_is_only_busy_has_lost_nothing() {
 
 /// Acknowledged lines settle after exactly the settle period.
 #[test]
-fn part_e_what_is_settled_need_not_be_kept() {
+fn part_e_acknowledged_lines_settle_after_the_settle_period() {
     let mut delivery = delivery(16);
     expect_labeled(
         "nothing is settled at the start",
@@ -900,7 +900,7 @@ fn check_that_a_batch_at_time_0_waits_too() {
 
 /// Bisection isolates one bad line among 20, and the others are delivered once.
 #[test]
-fn part_e_one_bad_line_is_put_aside_and_the_others_are_delivered() {
+fn part_e_bisection_isolates_a_bad_line_and_delivers_the_rest() {
     // The bad line occupies the offsets 50 to 60.
     let mut delivery = delivery(20);
     let mut dead_letters = Vec::new();
@@ -943,7 +943,7 @@ fn check_that_single_lines_are_put_aside() {
 
 /// After two responses with status 413, batches stay small enough for the server.
 #[test]
-fn part_e_a_batch_that_is_too_large_is_halved_for_good() {
+fn part_e_batch_size_stays_reduced_after_status_413() {
     let mut delivery = delivery(100);
     let mut requests = 0;
     let mut refusals = 0;
@@ -981,7 +981,7 @@ fn check_the_halving_of_a_short_batch(verdict: Verdict, growth: usize) {
 
 /// A refused request is retried after the maximum backoff, and loses no line.
 #[test]
-fn part_e_who_is_refused_waits_long_and_loses_nothing() {
+fn part_e_refused_request_is_retried_after_the_maximum_backoff() {
     let mut delivery = delivery(5);
     let batch = expect_send(&delivery, 0, 50);
     expect(
@@ -1017,7 +1017,7 @@ fn part_e_who_is_refused_waits_long_and_loses_nothing() {
 
 /// In 300 random series of responses, every verdict has its documented effect, and the right batches settle.
 #[test]
-fn part_e_verdicts_apply_in_every_state() {
+fn part_e_verdicts_update_offsets_batch_size_and_backoff() {
     for seed in 0..300 {
         delivery_model::check_random_responses(seed);
     }
@@ -1027,7 +1027,7 @@ fn part_e_verdicts_apply_in_every_state() {
 
 /// A batch consists of complete lines, up to the limit.
 #[test]
-fn part_e_a_batch_is_whole_lines() {
+fn part_e_batch_has_only_complete_lines_up_to_the_limit() {
     for (bytes, most, length) in [
         ("a\nb\nc\n", 2, Some(4)),
         ("a\nb\nc", 5, Some(4)),
@@ -1062,7 +1062,7 @@ fn spooled(spool: &mut Spool, most_lines: usize) -> String {
 
 /// A reopened spool continues at its checkpoint, and neither repeats nor skips a line.
 #[test]
-fn part_e_a_spool_outlives_its_program() {
+fn part_e_reopened_spool_continues_at_its_checkpoint() {
     let dir = temp_dir();
     let path = dir.path().join("s");
     let open = || expect_ok("a spool can be opened", "a spool", Spool::open(&path, 1000));
@@ -1110,7 +1110,7 @@ fn part_e_a_spool_outlives_its_program() {
 
 /// The spool enforces its size limit, rejects invalid checkpoints, and removes a torn last line.
 #[test]
-fn part_e_a_spool_has_a_bound_and_a_sound_mark() {
+fn part_e_spool_enforces_its_limit_and_validates_checkpoints() {
     let dir = temp_dir();
     let path = dir.path().join("s");
     let mut spool = expect_ok("a spool can be opened", "a spool", Spool::open(&path, 12));
@@ -1264,7 +1264,7 @@ fn written(written: u64) -> Delivered {
 
 /// 1,000 points reach a local server, with and without gzip, and the spool ends up empty.
 #[test]
-fn part_e_everything_arrives() {
+fn part_e_all_points_reach_the_server_with_and_without_gzip() {
     for gzip in [false, true] {
         let dir = temp_dir();
         let server = Server::start([]);
@@ -1307,7 +1307,7 @@ fn part_e_everything_arrives() {
 
 /// All 200 points arrive despite responses with status 429, 503, 500 and 502.
 #[test]
-fn part_e_a_busy_server_gets_everything_in_the_end() {
+fn part_e_all_points_arrive_despite_429_and_5xx_responses() {
     let script = [
         Reply::Respond(429, "Retry-After: 0\r\n", "slow down"),
         Reply::Respond(503, "", ""),
@@ -1327,7 +1327,7 @@ fn part_e_a_busy_server_gets_everything_in_the_end() {
 
 /// After a Retry-After of one hour, no further request is sent, and the points stay in the spool.
 #[test]
-fn part_e_a_server_that_asks_to_wait_is_not_asked_before() {
+fn part_e_no_request_is_sent_before_retry_after_expires() {
     let dir = temp_dir();
     let server = Server::start([Reply::Respond(429, "Retry-After: 3600\r\n", "slow down")]);
     let mut sink = start(&server.url(), &options(&dir));
@@ -1353,7 +1353,7 @@ fn part_e_a_server_that_asks_to_wait_is_not_asked_before() {
 
 /// All 200 points arrive although four connections break.
 #[test]
-fn part_e_a_connection_that_breaks_loses_nothing() {
+fn part_e_all_points_arrive_despite_broken_connections() {
     let script =
         [ACCEPT, Reply::Disconnect, Reply::Disconnect, ACCEPT, Reply::Raw(b"HTTP/1.1 20"), Reply::Disconnect];
     let dir = temp_dir();
@@ -1376,7 +1376,7 @@ fn part_e_a_connection_that_breaks_loses_nothing() {
 
 /// Points that were recorded before the server started are delivered.
 #[test]
-fn part_e_a_server_that_comes_later_gets_what_was_written_before() {
+fn part_e_points_recorded_before_the_server_starts_are_delivered() {
     let dir = temp_dir();
     let options = options(&dir);
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
@@ -1400,7 +1400,7 @@ fn part_e_a_server_that_comes_later_gets_what_was_written_before() {
 
 /// The next run sends the 100 points that the previous one left, and counts only its own 30.
 #[test]
-fn part_e_a_program_that_ends_leaves_its_points_to_the_next() {
+fn part_e_next_run_sends_the_points_left_in_the_spool() {
     let dir = temp_dir();
     let options = options(&dir);
     let closed_port = ClosedPort::reserve();
@@ -1433,7 +1433,7 @@ fn part_e_a_program_that_ends_leaves_its_points_to_the_next() {
 
 /// A 401 ends the shutdown wait, and the reported reason does not contain the token.
 #[test]
-fn part_e_a_refusal_ends_the_wait_and_does_not_show_the_token() {
+fn part_e_status_401_ends_the_shutdown_wait_and_hides_the_token() {
     let dir = temp_dir();
     let server = Server::start(vec![Reply::Respond(401, "", "unauthorized: s3cr3t-t0ken== is unknown"); 100]);
     let mut options = options(&dir);
@@ -1456,7 +1456,7 @@ fn part_e_a_refusal_ends_the_wait_and_does_not_show_the_token() {
 
 /// Over HTTP, one bad line goes to the dead-letter file with its reason, and the other 11 arrive.
 #[test]
-fn part_e_a_line_that_no_server_takes_is_put_aside() {
+fn part_e_rejected_line_goes_to_the_dead_letter_file() {
     let dir = temp_dir();
     let mut options = options(&dir);
     options.bounds.most_lines = 4;
@@ -1499,7 +1499,7 @@ fn part_e_a_line_that_no_server_takes_is_put_aside() {
 
 /// With a spool of 1,000 bytes, each of 100 points is either spooled or counted as dropped.
 #[test]
-fn part_e_a_full_spool_drops_and_counts() {
+fn part_e_full_spool_drops_and_counts_points() {
     let dir = temp_dir();
     let mut options = options(&dir);
     options.most_spooled = 1000;
@@ -1524,7 +1524,7 @@ fn part_e_a_full_spool_drops_and_counts() {
 
 /// Requests to a server that never responds time out and are retried, and no point is lost.
 #[test]
-fn part_e_a_silent_server_is_given_up_in_time() {
+fn part_e_request_to_a_silent_server_times_out_and_is_retried() {
     let dir = temp_dir();
     let server = Server::start(vec![Reply::Silent; 100]);
     let mut options = options(&dir);
@@ -1597,7 +1597,7 @@ fn describe_findings(found: &[(String, bool)]) -> Vec<String> {
 
 /// The check distinguishes problems with the token, bucket, organization and server, and never prints the token.
 #[test]
-fn part_e_a_check_tells_token_bucket_and_lines_apart() {
+fn part_e_check_diagnoses_token_bucket_and_organization_errors() {
     let ping = || Reply::Respond(204, "X-Influxdb-Version: v2.7.1\r\n", "");
     let good = findings([ping(), Reply::Respond(400, "", "unable to parse")]);
     let failed: Vec<&String> = good.iter().filter(|(_, wrong)| *wrong).map(|(says, _)| says).collect();
@@ -1715,7 +1715,7 @@ fn findings_for_write(status: u16, body: &str, has_token: bool) -> Vec<(String, 
 
 /// The check distinguishes an unknown host, a closed port, a timeout, a disconnect, SSH and TLS.
 #[test]
-fn part_e_a_check_tells_what_is_wrong_with_an_address() {
+fn part_e_check_diagnoses_address_and_connection_errors() {
     for text in ["it does not speak HTTP", "`SSH-2.0-OpenSSH_9.2"] {
         expect_finding([Reply::Raw(b"SSH-2.0-OpenSSH_9.2\r\n")], text, true);
     }
@@ -1757,7 +1757,7 @@ fn part_e_a_check_tells_what_is_wrong_with_an_address() {
 
 /// The Date header bounds the server's clock offset, and a wrong clock is detected.
 #[test]
-fn part_e_a_clock_that_is_wrong_is_found_to_the_second() {
+fn part_e_date_header_reveals_a_wrong_clock() {
     expect("an HTTP date is parsed", Some(784_111_777), http_date("Sun, 06 Nov 1994 08:49:37 GMT"));
     expect("a leap day is parsed", Some(1_709_164_800), http_date("Thu, 29 Feb 2024 00:00:00 GMT"));
     for wrong in [
@@ -1828,7 +1828,7 @@ fn part_e_a_clock_that_is_wrong_is_found_to_the_second() {
 
 /// Names in a Flux query cannot escape from their string literals.
 #[test]
-fn part_e_a_name_in_a_query_is_no_more_than_a_name() {
+fn part_e_names_in_a_flux_query_are_escaped_against_injection() {
     for (name, quoted) in [
         ("a", r#""a""#),
         (r#"a"b"#, r#""a\"b""#),

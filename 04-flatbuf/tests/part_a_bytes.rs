@@ -20,7 +20,7 @@ const WHAT: &str = "the value";
 
 /// Generated code reads the two golden buffers that flatc wrote.
 #[test]
-fn part_a_the_crate_reads_the_golden_buffers() {
+fn part_a_generated_code_reads_the_golden_buffers() {
     for (bytes, sample) in [(DATA, golden::data()), (END, golden::end())] {
         let topic = expect_ok("generated code reads the golden buffers", "a topic", root_as_topic(bytes));
         expect("`seq_no` has the value that flatc wrote", sample.seq_no, topic.seq_no());
@@ -30,7 +30,7 @@ fn part_a_the_crate_reads_the_golden_buffers() {
 
 /// `slice` returns a range that is in bounds, and otherwise an error that describes it, even if the end overflows.
 #[test]
-fn part_a_so_many_bytes_if_they_are_there() {
+fn part_a_slice_rejects_a_range_that_is_out_of_bounds() {
     let buffer = Buffer(&[1, 2, 3, 4]);
     for (at, length, expected) in [
         (0, 4, Some(&[1, 2, 3, 4][..])),
@@ -56,7 +56,7 @@ fn part_a_so_many_bytes_if_they_are_there() {
 
 /// Scalars are little-endian, at any memory address; an unaligned or out-of-bounds scalar is an error.
 #[test]
-fn part_a_a_number_lies_at_a_multiple_of_its_size() {
+fn part_a_scalars_are_little_endian_aligned_and_in_bounds() {
     let bytes: Vec<u8> = (1..=16).collect();
     let buffer = Buffer(&bytes);
     expect("a u16 is little-endian", Ok(0x0403), buffer.u16(2, WHAT));
@@ -81,7 +81,7 @@ fn part_a_a_number_lies_at_a_multiple_of_its_size() {
 
 /// An offset is unsigned, and relative to its own position, which must be aligned and in bounds.
 #[test]
-fn part_a_an_offset_is_counted_from_where_it_stands() {
+fn part_a_offset_is_relative_to_its_own_position() {
     let buffer = Buffer(&[9, 0, 0, 0, 12, 0, 0, 0, 0xff, 0xff, 0xff, 0xff]);
     expect("the offset 9 at position 0 points to position 9", Ok(9), buffer.follow(0, WHAT));
     expect("an offset is relative to its own position (12 at position 4)", Ok(16), buffer.follow(4, WHAT));
@@ -104,7 +104,7 @@ fn string(length: u32, rest: &[u8]) -> Vec<u8> {
 /// A string must be UTF-8 and null-terminated, and an error gives the position of the offending byte. Its
 /// length must be aligned, and fit in the buffer.
 #[test]
-fn part_a_a_string_is_a_length_its_text_and_a_zero() {
+fn part_a_string_must_be_utf8_and_null_terminated() {
     let text = |bytes: &[u8]| Buffer(bytes).text(0, WHAT).map(str::to_string);
     expect(
         "a string is a length, the text and a null terminator",
@@ -166,7 +166,7 @@ fn part_a_a_string_is_a_length_its_text_and_a_zero() {
 
 /// A vector's elements are read in place. A count that is unaligned or exceeds the buffer is rejected.
 #[test]
-fn part_a_a_vector_is_a_length_and_its_numbers() {
+fn part_a_vector_is_read_in_place_with_a_checked_length() {
     let bytes = [3_u32, 10, 20, 0xffff_fffe].map(u32::to_le_bytes).concat();
     let read = expect_ok("a valid vector is read", "3 elements", Buffer(&bytes).numbers(0, WHAT));
     expect(
@@ -199,7 +199,7 @@ fn part_a_a_vector_is_a_length_and_its_numbers() {
 /// Vtables before and after their table are found, and each malformed vtable is rejected with the right
 /// error.
 #[test]
-fn part_a_a_table_says_where_its_vtable_is() {
+fn part_a_vtable_is_found_and_a_malformed_one_is_rejected() {
     let layout = |at: usize, vtable: usize, size: usize| {
         text(format!("table at {at}, vtable at {vtable}, vtable size {size}"))
     };
@@ -272,7 +272,7 @@ fn with_vtable(position: i32, size: u16) -> Vec<u8> {
 
 /// A field's position comes from its vtable entry; an entry that is 0 or missing means that it is absent.
 #[test]
-fn part_a_a_field_is_where_the_vtable_says_or_absent() {
+fn part_a_vtable_entry_gives_field_position_or_absence() {
     let table = Table::root(Buffer(DATA)).unwrap();
     for (id, position) in (0..).zip([Some(20), Some(32), Some(24), Some(28), None, None]) {
         let rule = format!(
@@ -317,7 +317,7 @@ fn part_a_a_field_is_where_the_vtable_says_or_absent() {
 
 /// The hand-written reader reads both golden buffers without copying.
 #[test]
-fn part_a_the_golden_buffers_are_read() {
+fn part_a_hand_written_reader_reads_the_golden_buffers() {
     for (bytes, sample) in [(DATA, golden::data()), (END, golden::end())] {
         let topic =
             expect_ok("the hand-written reader accepts the golden buffers", "a topic", Topic::read(bytes));
@@ -336,7 +336,7 @@ fn part_a_the_golden_buffers_are_read() {
 /// Absent scalars are 0, absent strings and vectors are `None`, and empty ones are present, in every
 /// combination.
 #[test]
-fn part_a_an_absent_field_is_its_default() {
+fn part_a_absent_fields_are_read_as_their_defaults() {
     let mut builder = FlatBufferBuilder::new();
     let topic = Generated::create(&mut builder, &TopicArgs::default());
     builder.finish(topic, None);
@@ -433,7 +433,7 @@ fn agrees(bytes: &[u8]) -> bool {
 
 /// The reader and the crate's verifier agree on all 138 prefixes of the golden buffers.
 #[test]
-fn part_a_every_buffer_that_is_cut_short_is_judged_as_the_verifier_does() {
+fn part_a_reader_agrees_with_the_verifier_on_truncated_buffers() {
     for bytes in [DATA, END] {
         let read: Vec<usize> = (0..=bytes.len()).filter(|length| agrees(&bytes[..*length])).collect();
         // The bytes after the last string's null terminator are padding, and may be missing.
@@ -445,7 +445,7 @@ fn part_a_every_buffer_that_is_cut_short_is_judged_as_the_verifier_does() {
 
 /// The reader and the crate's verifier agree on the verdict and the values for 20,000 mutated buffers.
 #[test]
-fn part_a_damaged_buffers_are_judged_as_the_verifier_does() {
+fn part_a_reader_agrees_with_the_verifier_on_damaged_buffers() {
     let mut mutations = Mutations::new(41);
     let tries = mutations.bounded(20_000);
     let mut read = 0;

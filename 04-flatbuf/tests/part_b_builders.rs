@@ -60,7 +60,7 @@ fn reference_bytes(sample: &Sample) -> Vec<u8> {
 
 /// The crate's builder writes the same bytes as flatc.
 #[test]
-fn part_b_the_crate_lays_a_buffer_out_as_flatc_does() {
+fn part_b_crate_builder_writes_the_same_bytes_as_flatc() {
     for (bytes, sample) in [(DATA, golden::data()), (END, golden::end())] {
         expect_bytes("the crate's builder writes the same bytes as flatc", bytes, &reference_bytes(&sample));
     }
@@ -68,7 +68,7 @@ fn part_b_the_crate_lays_a_buffer_out_as_flatc_does() {
 
 /// Padding is minimal for alignments from 1 to 16, and the finished buffer has the largest alignment used.
 #[test]
-fn part_b_padding_is_as_little_as_aligns_what_comes() {
+fn part_b_padding_is_the_minimum_needed_for_alignment() {
     for to in [4_usize, 8, 1, 2, 16] {
         for existing in 0..=to {
             for length in 0..=to + 1 {
@@ -105,7 +105,7 @@ fn part_b_padding_is_as_little_as_aligns_what_comes() {
 
 /// A written offset is aligned with minimal padding, and points to its target.
 #[test]
-fn part_b_an_offset_leads_to_its_place() {
+fn part_b_written_offset_is_aligned_and_points_to_its_target() {
     let mut buffer = Backward::default();
     let place = buffer.number(7_u32.to_le_bytes());
     buffer.put(&[0; 6]);
@@ -142,7 +142,7 @@ fn part_b_an_offset_leads_to_its_place() {
 
 /// Strings and vectors start with an aligned length; strings are null-terminated, and elements are in order.
 #[test]
-fn part_b_strings_and_vectors_have_their_length_before_them() {
+fn part_b_strings_and_vectors_start_with_an_aligned_length() {
     let long = "x".repeat(usize::from(u16::MAX) + 2);
     for text in ["", "END", "DATA", "topic", "é", " a\0", long.as_str()] {
         let shown: String = text.chars().take(20).collect();
@@ -189,7 +189,7 @@ fn part_b_strings_and_vectors_have_their_length_before_them() {
 
 /// A vtable has its own size, the table's size, and an entry per field that is 0 for an absent field.
 #[test]
-fn part_b_a_vtable_says_how_far_into_the_table_each_field_is() {
+fn part_b_written_vtable_has_the_sizes_and_an_entry_per_field() {
     let mut buffer = Backward::default();
     // These bytes follow the table in the buffer, so they do not count towards its size.
     buffer.put(&[1; 4]);
@@ -234,7 +234,7 @@ fn part_b_a_vtable_says_how_far_into_the_table_each_field_is() {
 
 /// The hand-written writer reproduces both golden buffers byte for byte.
 #[test]
-fn part_b_what_is_written_by_hand_is_what_flatc_writes() {
+fn part_b_hand_written_writer_reproduces_the_golden_buffers() {
     for (bytes, sample) in [(DATA, golden::data()), (END, golden::end())] {
         expect_bytes(
             format!("the hand-written writer produces flatc's bytes for {sample}"),
@@ -246,7 +246,7 @@ fn part_b_what_is_written_by_hand_is_what_flatc_writes() {
 
 /// The hand-written writer and the crate's builder produce the same bytes for 1,124 samples.
 #[test]
-fn part_b_by_hand_and_by_the_crate_all_bytes_are_the_same() {
+fn part_b_hand_written_writer_matches_the_crate_builder() {
     for sample in samples() {
         let rule = format!("the hand-written writer produces the builder's bytes for {sample}");
         expect_bytes(rule, &reference_bytes(&sample), &writer::write(&sample));
@@ -255,7 +255,7 @@ fn part_b_by_hand_and_by_the_crate_all_bytes_are_the_same() {
 
 /// One reused builder writes 1,124 samples that read back unchanged.
 #[test]
-fn part_b_a_sample_is_written_with_the_builder() {
+fn part_b_samples_written_with_the_builder_read_back_unchanged() {
     let mut writer = Writer::default();
     for sample in samples() {
         let bytes = writer.write(&sample);
@@ -282,7 +282,7 @@ fn part_b_a_sample_is_written_with_the_builder() {
 
 /// Later buffers reuse the builder's memory, and contain nothing of earlier ones.
 #[test]
-fn part_b_the_builder_keeps_its_memory() {
+fn part_b_builder_reuses_its_memory_for_later_buffers() {
     let mut writer = Writer::default();
     let sample = |seq_no| Sample { ts: 1.0, ..Sample::numbered(seq_no, "DATA", 100) };
     let end = writer.write(&sample(1)).as_ptr_range().end;
@@ -305,7 +305,7 @@ fn part_b_the_builder_keeps_its_memory() {
 
 /// An absent name or vector is converted to an empty one, and every other field is copied unchanged.
 #[test]
-fn part_b_what_is_absent_becomes_empty() {
+fn part_b_absent_name_or_vector_is_converted_to_an_empty_one() {
     let mut builder = FlatBufferBuilder::new();
     let topic = Generated::create(&mut builder, &TopicArgs { seq_no: 3, ..TopicArgs::default() });
     builder.finish(topic, None);
@@ -349,7 +349,7 @@ fn flat(bytes: &[u8]) -> Flat<'_> {
 
 /// A message with a struct, an enum, a union and nested tables has the same fields as flatc's.
 #[test]
-fn part_b_a_station_says_one_of_everything() {
+fn part_b_station_message_has_the_same_fields_as_from_flatc() {
     let bytes = station::write(&golden::readings());
     expect_bytes("bytes 4 to 7 of a station buffer are the file identifier STN1", b"STN1", &bytes[4..8]);
     let ours = flat(&bytes);
@@ -385,7 +385,7 @@ fn part_b_a_station_says_one_of_everything() {
 /// In 40 messages that combine each kind of body with absent, empty and zero fields, every field and the file
 /// identifier are written.
 #[test]
-fn part_b_station_fields_are_independent() {
+fn part_b_station_fields_are_written_in_every_combination() {
     for message in golden::station_messages() {
         let bytes = station::write(&message);
         let view = flat(&bytes);
@@ -441,7 +441,7 @@ fn describe_table(table: FlatReading<'_>) -> Text {
 /// Each union member is written with its tag and contents, and a missing body with the tag NONE. An unknown
 /// body causes a panic.
 #[test]
-fn part_b_each_member_of_the_union_is_written_as_itself() {
+fn part_b_union_members_are_written_with_tag_and_contents() {
     let alarm = station::write(&golden::alarm());
     let goodbye = station::write(&golden::goodbye());
     expect(
@@ -479,7 +479,7 @@ fn part_b_each_member_of_the_union_is_written_as_itself() {
 
 /// An optional scalar is written whatever its value, even 0, and absent fields and defaults are omitted.
 #[test]
-fn part_b_zero_and_absent_are_two_things() {
+fn part_b_optional_scalar_is_written_even_if_it_is_zero() {
     let with = |battery_percent| Message { battery_percent, ..golden::goodbye() };
     let battery = |message: &Message| flat(&station::write(message)).battery_percent();
     expect(

@@ -76,7 +76,7 @@ async fn receive(
 
 /// A huge frame causes no large allocation, and a peer that announces 2^62 bytes is disconnected.
 #[test]
-fn part_c_nine_bytes_of_a_stranger_take_no_memory() {
+fn part_c_huge_announced_frame_causes_no_large_allocation() {
     run_test(async {
         let limits = Limits::default();
         let mut tasks = Tasks::new();
@@ -134,7 +134,7 @@ fn allocations(action: impl FnOnce()) -> u64 {
 
 /// Verifying and reading 1000 buffers allocates nothing.
 #[test]
-fn part_c_a_look_at_a_frame_allocates_nothing() {
+fn part_c_verifying_and_reading_a_buffer_allocates_nothing() {
     expect(
         "the test's allocator counts allocations",
         1,
@@ -162,7 +162,7 @@ fn part_c_a_look_at_a_frame_allocates_nothing() {
 
 /// After the first buffer, writing 1000 more allocates nothing.
 #[test]
-fn part_c_a_buffer_like_the_last_one_allocates_nothing() {
+fn part_c_writing_allocates_nothing_after_the_first_buffer() {
     let mut writer = Writer::default();
     let sample = golden::data();
     writer.write(&sample);

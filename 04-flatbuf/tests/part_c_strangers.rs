@@ -35,7 +35,7 @@ fn limits() -> Limits {
 /// Shows three unusual buffers that the FlatBuffers verifier accepts because they are well-formed: one with
 /// non-zero padding, one with two offsets to the same data, and one with an unknown union tag.
 #[test]
-fn part_c_the_verifier_lets_pass_what_is_of_the_right_shape() {
+fn part_c_verifier_accepts_unusual_but_well_formed_buffers() {
     // Non-zero padding gives a different buffer with the same value.
     let mut padded = DATA.to_vec();
     padded[77] = 0xaa;
@@ -129,7 +129,7 @@ fn invalid(got: Result<impl Sized, Refusal>) -> Option<InvalidFlatbuffer> {
 /// The verifier's options follow `Limits`, and those on tables and apparent size scale with the buffer's
 /// length, without overflow.
 #[test]
-fn part_c_limits_follow_from_the_length() {
+fn part_c_verifier_limits_scale_with_the_buffer_length() {
     let limits = Limits { longest: 1 << 20, depth: 5, looks: 16 };
     for length in [0, 4, 80, 83, 1000, 1 << 20] {
         let expected = VerifierOptions {
@@ -167,7 +167,7 @@ fn part_c_limits_follow_from_the_length() {
 
 /// A 2 KiB buffer that describes 40^5 tables is rejected early, and 1000 legitimate readings are accepted.
 #[test]
-fn part_c_a_small_buffer_does_not_make_much_work() {
+fn part_c_billion_laughs_buffer_is_rejected_early() {
     let bytes = bomb(6, 40);
     expect_that(
         "the buffer that describes 40^5 tables is small",
@@ -208,7 +208,7 @@ fn part_c_a_small_buffer_does_not_make_much_work() {
 
 /// A `Topic` is verified with the caller's limits for its own length, and one without any fields is accepted.
 #[test]
-fn part_c_topics_are_verified_within_the_limits() {
+fn part_c_topic_is_verified_with_the_callers_limits() {
     // The name points to the vector, so the verifier visits 100 of its 400 bytes twice.
     let mut builder = FlatBufferBuilder::new();
     let data = builder.create_vector(&[0_u32; 100]);
@@ -242,7 +242,7 @@ fn part_c_topics_are_verified_within_the_limits() {
 
 /// Nested tables are accepted up to the depth limit, and rejected beyond it.
 #[test]
-fn part_c_tables_in_tables_have_a_depth() {
+fn part_c_tables_nested_beyond_the_depth_limit_are_rejected() {
     let shallow = Limits { depth: 5, ..limits() };
     for (levels, passes) in [(1, true), (3, true), (4, false), (40, false)] {
         // The message table and its body table add 2 levels of nesting, so a depth limit of 5 allows 3 nested
@@ -259,7 +259,7 @@ fn part_c_tables_in_tables_have_a_depth() {
 
 /// A buffer above the size limit is rejected before its contents are read.
 #[test]
-fn part_c_what_is_too_long_is_refused_before_anything_is_looked_at() {
+fn part_c_oversized_buffer_is_rejected_before_it_is_read() {
     let short = Limits { longest: 79, ..limits() };
     let got = topic::read(DATA, &short).map(|topic| topic.seq_no());
     expect(
@@ -284,7 +284,7 @@ fn part_c_what_is_too_long_is_refused_before_anything_is_looked_at() {
 
 /// Prefixes of five golden buffers are rejected exactly when the verifier rejects them, with its error.
 #[test]
-fn part_c_no_view_of_a_buffer_that_is_cut_short() {
+fn part_c_truncated_buffer_is_rejected_with_the_verifier_error() {
     for bytes in [DATA, END] {
         for length in 0..=bytes.len() {
             let got = topic::read(&bytes[..length], &limits()).map(|topic| topic::to_sample(&topic));
@@ -319,7 +319,7 @@ fn part_c_no_view_of_a_buffer_that_is_cut_short() {
 ///
 /// Tries 20,000 mutated buffers, or the number in `SIMNET_MUTATIONS`.
 #[test]
-fn part_c_no_damaged_buffer_makes_a_reader_panic() {
+fn part_c_readers_never_panic_on_damaged_buffers() {
     let schemas = [TOPIC_SCHEMA, STATION_SCHEMA]
         .map(|bytes| schema::read::read(bytes).expect("flatc's output is valid"));
     let valid_buffers = [DATA, END, READINGS, ALARM, GOODBYE];
@@ -356,7 +356,7 @@ fn part_c_no_damaged_buffer_makes_a_reader_panic() {
 
 /// A buffer is read correctly at 16 consecutive memory addresses, including unaligned ones.
 #[test]
-fn part_c_a_buffer_is_read_at_any_address() {
+fn part_c_buffer_is_read_at_unaligned_memory_addresses() {
     let mut unaligned = 0;
     for shift in 0..16 {
         let mut bytes = vec![0x55; shift];
@@ -375,7 +375,7 @@ fn part_c_a_buffer_is_read_at_any_address() {
 
 /// Short and long frame headers are parsed only when they are complete.
 #[test]
-fn part_c_the_head_of_a_frame_is_read_when_it_is_whole() {
+fn part_c_frame_header_is_parsed_only_when_it_is_complete() {
     let long = |length: u64| [&[2][..], &length.to_be_bytes()].concat();
     let whole = |flags, length| Some(Head { flags, length });
     for (bytes, expected) in [
@@ -418,7 +418,7 @@ fn frame_lengths(mut bytes: &[u8]) -> Vec<u64> {
 /// Each message is cut to the budget without affecting the next, and four invalid headers stop the gate, for
 /// nine chunk sizes each.
 #[test]
-fn part_c_no_frame_that_is_too_long_passes_however_it_is_cut() {
+fn part_c_gate_truncates_messages_to_the_budget() {
     let before =
         [raw_peer::greeting(), raw_peer::ready("XPUB"), raw_peer::frame(DATA), raw_peer::frame(&[7; 1000])]
             .concat();
@@ -514,7 +514,7 @@ fn part_c_no_frame_that_is_too_long_passes_however_it_is_cut() {
 
 /// A wrong file identifier is rejected, and so is a buffer that is too short to have one.
 #[test]
-fn part_c_a_buffer_of_another_schema_is_refused() {
+fn part_c_wrong_file_identifier_is_rejected() {
     for bytes in [READINGS, ALARM, GOODBYE] {
         expect("a buffer with the file identifier STN1 is accepted", Ok(()), identified(bytes));
     }
@@ -554,7 +554,7 @@ fn part_c_a_buffer_of_another_schema_is_refused() {
 /// Timestamps, positions, battery levels and readings are validated, at their boundaries and with each kind
 /// of body. Valid messages are read unchanged.
 #[test]
-fn part_c_what_cannot_be_is_refused_though_the_bytes_are_right() {
+fn part_c_validation_rejects_out_of_range_field_values() {
     for (bytes, value) in
         [(READINGS, golden::readings()), (ALARM, golden::alarm()), (GOODBYE, golden::goodbye())]
     {
@@ -669,7 +669,7 @@ fn part_c_station_messages_read_back_unchanged() {
 
 /// Union tags and enum values from a newer schema are read as unknown.
 #[test]
-fn part_c_what_is_not_known_yet_is_read_as_unknown() {
+fn part_c_newer_union_tags_and_enum_values_are_read_as_unknown() {
     let body = |bytes: &[u8]| read(bytes, &limits()).map(|message| message.body);
     for tag in [9, flat::Body::ENUM_MAX + 1, u8::MAX] {
         let modified = modified_station(|fields| fields.body_type = flat::Body(tag));
@@ -712,7 +712,7 @@ fn part_c_what_is_not_known_yet_is_read_as_unknown() {
 
 /// Timestamps convert to within 500 ns, and nine invalid ones give `None`.
 #[test]
-fn part_c_a_stamp_may_be_no_time() {
+fn part_c_timestamp_converts_to_nanoseconds_or_none_if_invalid() {
     for time in [0, 1, 999_999_999, 1_000_000_000, 1_700_000_000_250_000_000, 4_000_000_000_123_456_789] {
         let round_trip_error = nanoseconds(stamp(time)).map(|back| back.abs_diff(time));
         let near = round_trip_error.is_some_and(|off| off <= 500);

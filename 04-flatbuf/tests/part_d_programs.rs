@@ -12,7 +12,7 @@ use zmq::endpoint::EndpointError;
 
 /// A subscriber process receives every sample of a publisher process, and reports the latencies.
 #[test]
-fn part_d_two_programs_and_every_sample() {
+fn part_d_subscriber_process_receives_every_published_sample() {
     let args =
         ["publish", "-p", "0", "-i", "200", "--interval", "1ms", "--subscribers", "1", "--timeout", "30s"];
     let mut publisher = program::start(&args);
@@ -59,7 +59,7 @@ fn part_d_two_programs_and_every_sample() {
 
 /// Each of seven usage errors prints one line and exits with status 2.
 #[test]
-fn part_d_what_is_wrong_gets_one_line_and_status_2() {
+fn part_d_usage_errors_print_one_line_and_exit_with_status_2() {
     let closed_port = ClosedPort::reserve();
     let endpoint = closed_port.endpoint();
     let unreachable = EndpointError::Unreachable(endpoint.clone(), Duration::from_millis(100));
@@ -90,7 +90,7 @@ fn part_d_what_is_wrong_gets_one_line_and_status_2() {
 
 /// In `run --on local`, two subscribers receive every sample.
 #[test]
-fn part_d_the_local_world_hears_every_sample() {
+fn part_d_subscribers_receive_every_sample_in_the_local_world() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("the directory should be writable");
     let experiment = &format!("{}/local.toml", dir.path().display());
     // The limit allows for a busy machine, and is below the lab's `longest_wait`.

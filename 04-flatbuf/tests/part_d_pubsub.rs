@@ -53,7 +53,7 @@ fn bare_buffer(seq_no: u32, ts: f64) -> Vec<u8> {
 /// A ZeroMQ subscription matches a prefix of the message. A FlatBuffer starts with the offset to its root
 /// table rather than the topic name, so no subscription can select a topic.
 #[test]
-fn part_d_a_subscription_cannot_say_what_is_in_a_buffer() {
+fn part_d_subscription_prefix_cannot_select_a_buffers_topic() {
     let beginnings: Vec<[u8; 4]> =
         ["DATA", "END"].map(|name| generated_buffer(3, name)[..4].try_into().unwrap()).to_vec();
     expect("buffers of different topics start with the same 4 bytes", beginnings[0], beginnings[1]);
@@ -68,7 +68,7 @@ fn progress(received: u64, missed: u64, ended: bool) -> Text {
 
 /// Gaps in the sequence numbers and the END marker are reported and counted.
 #[test]
-fn part_d_what_is_missing_is_counted_and_the_end_is_told() {
+fn part_d_sequence_gaps_and_the_end_marker_are_reported() {
     let mut stream = Stream::default();
     let heard: Vec<Heard> = [(0, "DATA"), (1, "DATA"), (4, "x"), (5, ""), (11, END)]
         .map(|(seq_no, name)| stream.hear(seq_no, name))
@@ -100,7 +100,7 @@ fn part_d_what_is_missing_is_counted_and_the_end_is_told() {
 /// In 100 random streams with gaps and restarts, each message reports its own gap, and no counter loses its
 /// earlier counts. A repeated number is a restart.
 #[test]
-fn part_d_counters_add_up_across_restarts() {
+fn part_d_stream_counters_accumulate_across_publisher_restarts() {
     for seed in 0..100 {
         let mut random = Random::new(seed, Purpose::Workload);
         let mut stream = Stream::default();
@@ -166,7 +166,7 @@ fn part_d_counters_add_up_across_restarts() {
 
 /// END as the first message, and the largest sequence numbers, are counted without overflow.
 #[test]
-fn part_d_a_stream_of_nothing_has_an_end() {
+fn part_d_empty_stream_and_largest_sequence_numbers_are_counted() {
     for (seq_no, missed) in [(1, 0), (0, 0), (1001, 1000), (u32::MAX, u64::from(u32::MAX) - 1)] {
         let mut stream = Stream::default();
         let heard = stream.hear(seq_no, END);
@@ -207,7 +207,7 @@ fn counted(numbers: impl IntoIterator<Item = u32>) -> Text {
 
 /// Counting continues after the publisher restarts, and a corrupted sequence number loses only its own sample.
 #[test]
-fn part_d_a_restart_or_a_wrong_number_costs_no_more_than_itself() {
+fn part_d_counting_recovers_from_restart_or_bad_sequence_number() {
     let rule = "samples are counted again after the publisher restarts (samples 0..70, then 0..100)";
     expect(rule, counters(170, 0, 1, 0), counted((0..70).chain(0..100)));
     let rule = "after a restart, the gap is counted from 0 (samples 0..70, then 28..100)";
@@ -226,7 +226,7 @@ fn part_d_a_restart_or_a_wrong_number_costs_no_more_than_itself() {
 /// A message of one frame is returned without a copy, and a longer one is rejected with its number of frames,
 /// including empty ones.
 #[test]
-fn part_d_a_message_is_one_frame_as_it_lies() {
+fn part_d_only_single_frame_messages_are_accepted_without_copy() {
     let buffer = Bytes::from(golden::DATA.to_vec());
     let frame = only_frame(ZmqMessage::from(buffer.clone()));
     let frame = expect_ok("a message of one frame is accepted", "the frame", frame);
@@ -344,7 +344,7 @@ async fn publish_all(rule: &str, publisher: &mut Publisher, plan: &Plan, now: im
 
 /// 1000 samples arrive in order, followed by END with the number 1001 and no data.
 #[test]
-fn part_d_a_thousand_samples_and_the_end() {
+fn part_d_samples_arrive_in_order_followed_by_the_end_marker() {
     run_test(async {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
         let endpoint = publisher.endpoint.clone();
@@ -384,7 +384,7 @@ fn part_d_a_thousand_samples_and_the_end() {
 /// Each sample has the plan's name and length and the clock's exact time, and `on_sent` receives the sample
 /// that was sent.
 #[test]
-fn part_d_samples_follow_the_plan() {
+fn part_d_published_samples_have_the_planned_name_and_length() {
     run_test(async {
         // The clock stands still once, and then steps back. Its last time is for END.
         let times = [1_700_000_000_123_456_789, 1_700_000_000_123_456_789, 5, 7];
@@ -433,7 +433,7 @@ async fn receive_until_end(socket: &mut SubSocket) -> Vec<Sample> {
 
 /// The names and data of 41 samples point into the received frames, which are not copied.
 #[test]
-fn part_d_what_a_view_shows_lies_in_the_frame() {
+fn part_d_sample_view_borrows_from_the_received_frame() {
     run_test(async {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
         let endpoint = publisher.endpoint.clone();
@@ -493,7 +493,7 @@ fn part_d_what_a_view_shows_lies_in_the_frame() {
 /// Samples without a name, with an invalid timestamp, or after a gap or restart are reported with their gap
 /// and latency. The subscriber's own limits apply, whether they are above or below the defaults.
 #[test]
-fn part_d_unusual_samples_are_reported() {
+fn part_d_subscriber_reports_gap_and_latency_of_unusual_samples() {
     run_test(async {
         const SECOND: i64 = 1_000_000_000;
         let report = |heard: Heard, latency: Option<i64>| text(format!("{heard:?}, latency {latency:?} ns"));
@@ -579,7 +579,7 @@ async fn check_each_limit_applies() {
 
 /// With two scripted clocks, every timestamp and every latency is correct.
 #[test]
-fn part_d_a_sample_is_stamped_as_it_leaves() {
+fn part_d_timestamps_and_latencies_follow_the_scripted_clocks() {
     run_test(async {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
         let endpoint = publisher.endpoint.clone();
@@ -628,7 +628,7 @@ fn part_d_a_sample_is_stamped_as_it_leaves() {
 
 /// Invalid messages are reported, counted and skipped.
 #[test]
-fn part_d_a_frame_that_is_no_sample_is_told_and_passed_over() {
+fn part_d_invalid_messages_are_reported_counted_and_skipped() {
     run_test(async {
         let mut tasks = Tasks::new();
         let (listener, endpoint) = raw_peer::listen().await;
@@ -717,7 +717,7 @@ fn only_consecutive_rejections_end_the_stream() {
 
 /// The subscriber gives up after 1000 consecutive invalid messages.
 #[test]
-fn part_d_nonsense_is_given_up() {
+fn part_d_subscriber_gives_up_after_many_invalid_messages() {
     run_test(async {
         let mut tasks = Tasks::new();
         let (listener, endpoint) = raw_peer::listen().await;
@@ -745,7 +745,7 @@ fn part_d_nonsense_is_given_up() {
 
 /// A subscriber that joins after 25 samples reports 25 missed samples.
 #[test]
-fn part_d_who_comes_late_knows_what_it_has_missed() {
+fn part_d_late_subscriber_reports_the_samples_it_missed() {
     run_test(async {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
         let endpoint = publisher.endpoint.clone();
@@ -771,7 +771,7 @@ fn part_d_who_comes_late_knows_what_it_has_missed() {
 
 /// Missing subscribers, a silent publisher and a closed port each time out with their own error.
 #[test]
-fn part_d_nobody_waits_for_ever() {
+fn part_d_waits_for_missing_or_silent_peers_time_out() {
     run_test(async {
         let short = Duration::from_millis(50);
         let mut publisher = Publisher::bind(ANY_PORT, short).await.unwrap();
@@ -811,7 +811,7 @@ fn part_d_nobody_waits_for_ever() {
 
 /// Five subscribers that disconnect affect neither the publisher nor the remaining subscriber.
 #[test]
-fn part_d_a_subscriber_that_vanishes_stops_nobody() {
+fn part_d_disconnecting_subscribers_do_not_affect_the_others() {
     run_test(async {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
         let endpoint = publisher.endpoint.clone();
@@ -876,7 +876,7 @@ fn part_d_a_failed_send_ends_publishing() {
 ///
 /// Other ZeroMQ programs send and expect one frame that contains only the buffer.
 #[test]
-fn part_d_plain_sockets_of_zeromq_understand_both() {
+fn part_d_both_sides_interoperate_with_plain_zeromq_sockets() {
     run_test(async {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
         let mut plain_subscriber = connect_plain_subscriber(&mut publisher).await;

@@ -68,7 +68,7 @@ fn change(at: &str, kind: Kind) -> Change {
 
 /// A binary schema is parsed, with its fields, defaults, structs and unions.
 #[test]
-fn part_e_a_schema_is_a_buffer_too() {
+fn part_e_binary_schema_is_parsed() {
     let first = schema(version!("first").0);
     let sample = &first.objects["Evolution.Sample"];
     let fields: Vec<(u16, &str)> =
@@ -107,7 +107,7 @@ fn sample() -> first::Sample {
 
 /// The old reader reads buffers of its own version, with each union member and with none.
 #[test]
-fn part_e_the_old_reader_reads_its_own() {
+fn part_e_old_reader_reads_buffers_of_the_old_schema() {
     let read = |bytes: &[u8]| first::read(bytes, &limits());
     expect("the old reader reads a buffer of its own version", Ok(sample()), read(version!("first").1));
     let details =
@@ -144,7 +144,7 @@ fn part_e_the_old_reader_reads_its_own() {
 
 /// Forward compatibility: the old reader reads a new buffer, and reports the unknown union member.
 #[test]
-fn part_e_the_old_reader_reads_what_a_new_writer_has_written() {
+fn part_e_old_reader_reads_buffers_of_the_new_schema() {
     let expected = first::Sample {
         seq_no: 9,
         value: 21,
@@ -181,7 +181,7 @@ fn part_e_the_old_reader_reads_what_a_new_writer_has_written() {
 
 /// Backward compatibility: the new reader uses defaults for fields that an old writer omits, also in a union member.
 #[test]
-fn part_e_the_new_reader_reads_what_an_old_writer_has_written() {
+fn part_e_new_reader_reads_buffers_of_the_old_schema() {
     let got = second::read(version!("first").1, &limits());
     let expected = second::Sample { seq_no: 9, value: 20.0, retries: 3, note: None, rain_hours: None };
     expect(
@@ -207,7 +207,7 @@ fn part_e_the_new_reader_reads_what_an_old_writer_has_written() {
 /// Every field that was written is used, even if it is 0 or empty, and an absent `precise` falls back to the
 /// older field.
 #[test]
-fn part_e_the_new_reader_tells_absent_from_zero() {
+fn part_e_new_reader_distinguishes_absent_from_zero() {
     let got = second::read(version!("second").1, &limits());
     let expected = second::Sample {
         seq_no: 9,
@@ -263,7 +263,7 @@ fn part_e_the_new_reader_tells_absent_from_zero() {
 
 /// Appended fields and members and a deprecation are compatible; undoing them is not.
 #[test]
-fn part_e_the_second_version_may_follow_the_first() {
+fn part_e_appending_and_deprecating_fields_is_compatible() {
     let found = from_first(version!("second").0);
     expect(
         "appending fields, enum values and union members, and deprecating a field, are not reported",
@@ -284,7 +284,7 @@ fn part_e_the_second_version_may_follow_the_first() {
 
 /// Inserted, swapped and removed fields are reported.
 #[test]
-fn part_e_a_field_that_moves_is_found() {
+fn part_e_schema_check_reports_moved_fields() {
     let moved = |field: &str, old, new| change(&format!("Sample.{field}"), Kind::Moved { old, new });
     let expected = vec![moved("colour", 5, 6), moved("detail", 7, 8), moved("detail_type", 6, 7)];
     expect(
@@ -324,7 +324,7 @@ fn part_e_a_field_that_moves_is_found() {
 
 /// Fields removed from the end of a table, even deprecated ones, and a removed table, are reported.
 #[test]
-fn part_e_a_field_that_is_gone_is_found() {
+fn part_e_schema_check_reports_removed_fields_and_tables() {
     let back = changes(&schema(version!("second").0), &schema(version!("first").0));
     let removed: Vec<&str> = back
         .iter()
@@ -362,7 +362,7 @@ fn part_e_a_field_that_is_gone_is_found() {
 /// A changed type, a changed default of any scalar, and a scalar that becomes or ceases to be optional are
 /// reported.
 #[test]
-fn part_e_a_field_that_means_something_else_is_found() {
+fn part_e_schema_check_reports_changed_types_and_defaults() {
     let value = |kind| vec![change("Sample.value", kind)];
     let owned = |old: &str, new: &str| (old.to_string(), new.to_string());
     let (old, new) = owned("int16", "int32");
@@ -412,7 +412,7 @@ fn part_e_a_field_that_means_something_else_is_found() {
 /// Every change between 12 types is reported, even at the same size or in a deprecated field, and nothing
 /// else is reported for that field.
 #[test]
-fn part_e_every_change_of_type_is_found() {
+fn part_e_schema_check_reports_every_change_of_a_field_type() {
     let first = schema(version!("first").0);
     let scalar = |scalar| Type::Scalar(scalar, None);
     let types = [
@@ -460,7 +460,7 @@ fn part_e_every_change_of_type_is_found() {
 /// A field that gains or loses `required`, also by deprecation, and each required one among several new
 /// fields, are reported.
 #[test]
-fn part_e_what_is_required_is_found() {
+fn part_e_schema_check_reports_changes_to_required_fields() {
     let found = from_first(version!("required").0);
     expect(
         "a field that becomes required is reported",
@@ -554,7 +554,7 @@ fn every_appended_required_field_is_reported(table: &str) {
 /// Inserted, swapped, removed and replaced enum values and union members are `Renumbered`, and those with
 /// only a new name are `Renamed`.
 #[test]
-fn part_e_numbers_that_mean_something_else_are_found() {
+fn part_e_schema_check_reports_renumbered_enums_and_unions() {
     let renumbered =
         |at: &str, value, new: &str| change(at, Kind::Renumbered { value, new: Some(new.to_string()) });
     let expected = vec![renumbered("Unit.Fahrenheit", 1, "Kelvin")];
@@ -621,7 +621,7 @@ fn part_e_numbers_that_mean_something_else_are_found() {
 /// A struct with an added, removed, moved or retyped field, or another size or alignment, is reported; one
 /// with renamed fields is not.
 #[test]
-fn part_e_a_struct_is_for_ever() {
+fn part_e_schema_check_reports_changed_struct_layouts() {
     let found = from_first(version!("struct-grown").0);
     expect("adding a field to a struct changes its layout", vec![change("Place", Kind::Restructured)], found);
     let first = schema(version!("first").0);
@@ -702,7 +702,7 @@ fn with_place(original: &Schema, fields: &[(&str, usize, Scalar)]) -> Schema {
 
 /// Renamed fields and types are reported, but are not breaking.
 #[test]
-fn part_e_another_name_is_the_same_bytes() {
+fn part_e_schema_check_reports_renames_as_not_breaking() {
     let found = from_first(version!("renamed").0);
     let expected = vec![change("Sample.colour", Kind::Renamed { new: "color".to_string() })];
     expect("a renamed field is reported as `Renamed`", expected, found.clone());
@@ -731,7 +731,7 @@ fn part_e_another_name_is_the_same_bytes() {
 
 /// The old reader reads buffers of incompatible schemas. Each passes the verifier, and is misread.
 #[test]
-fn part_e_no_verifier_finds_the_difference() {
+fn part_e_verifier_accepts_buffers_of_incompatible_schemas() {
     let read = |bytes: &[u8]| {
         expect_ok(
             "a buffer of an incompatible schema passes the verifier",

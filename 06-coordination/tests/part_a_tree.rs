@@ -62,7 +62,7 @@ fn apply_in_same_transaction(tree: &mut Tree, operation: Operation) -> Result<Re
 }
 
 #[test]
-fn part_a_new_tree_has_the_nodes_of_every_zookeeper() {
+fn part_a_new_tree_has_the_system_znodes() {
     let names: Vec<String> = Tree::default().nodes().iter().map(|(path, _)| path).collect();
     expect(
         "a new tree contains only the system znodes",
@@ -77,7 +77,7 @@ fn part_a_new_tree_has_the_nodes_of_every_zookeeper() {
 
 /// Creates /a and then a child of each kind, and checks the fields of each new znode and of its parent.
 #[test]
-fn part_a_new_node_has_the_numbers_of_its_transaction() {
+fn part_a_new_znode_has_the_zxid_and_time_of_its_transaction() {
     let mut tree = tree();
     let time_ms = 1_234;
 
@@ -140,7 +140,7 @@ fn part_a_new_node_has_the_numbers_of_its_transaction() {
 /// Session 1 tries to create znodes that have no parent, an ephemeral parent, a malformed path or a name that
 /// is taken. The last argument of `create` says whether the znode is sequential.
 #[test]
-fn part_a_node_needs_a_parent_and_a_name_of_its_own() {
+fn part_a_create_needs_a_valid_parent_and_an_unused_path() {
     let mut tree = tree();
     expect(
         "creating /a/b fails while /a does not exist",
@@ -188,7 +188,7 @@ fn part_a_node_needs_a_parent_and_a_name_of_its_own() {
 /// Creates children of /q. Each one takes the next number of the parent's counter, even if it is not
 /// sequential.
 #[test]
-fn part_a_number_in_a_name_is_never_given_twice() {
+fn part_a_sequential_znode_numbers_are_never_reused() {
     let mut tree = tree();
     created(&mut tree, plain("/q"));
 
@@ -327,7 +327,7 @@ fn part_a_data_changes_only_at_the_expected_version() {
 /// Deletes /a/b and then /a. The last argument of `delete` is the version that the client expects, or -1 for
 /// any.
 #[test]
-fn part_a_only_a_node_without_children_is_deleted() {
+fn part_a_delete_needs_a_matching_version_and_no_children() {
     let mut tree = tree();
     created(&mut tree, plain("/a"));
     created(&mut tree, plain("/a/b"));
@@ -413,7 +413,7 @@ fn part_a_only_a_node_without_children_is_deleted() {
 /// Only the user ada has permissions on /ada. The helper `apply` acts as an unauthenticated client in session
 /// 1, so its operations there fail with `NoAuth`. The version -1 matches any version.
 #[test]
-fn part_a_access_control_list_is_asked_first() {
+fn part_a_acl_is_checked_before_other_conditions() {
     let mut tree = tree();
     // This is the identity of a client that has authenticated as "ada" with the password "secret".
     let ada = Identity::digest("ada:secret");
@@ -489,7 +489,7 @@ fn part_a_access_control_list_is_asked_first() {
 }
 
 #[test]
-fn part_a_tree_agrees_with_a_map() {
+fn part_a_tree_agrees_with_a_model() {
     for seed in 0..25 {
         let mut comparison = Comparison::new(seed);
         for _ in 0..60 {

@@ -28,7 +28,7 @@ const TIMEOUT_MS: u32 = 10_000;
 
 /// Two sessions own ephemeral znodes, and are closed one after the other.
 #[test]
-fn part_b_session_takes_its_ephemeral_nodes_with_it() {
+fn part_b_closing_a_session_deletes_its_ephemeral_znodes() {
     // A session's id is the zxid that opened it, so `tree()` opens session 1, and the next line session 2.
     // The timeout does not matter, because only a server expires sessions, and this test has only a tree.
     let mut tree = tree();
@@ -91,7 +91,7 @@ fn part_b_session_takes_its_ephemeral_nodes_with_it() {
 
 /// Applies a multi whose second and third operations need the znode that its first one creates.
 #[test]
-fn part_b_multi_happens_as_a_whole() {
+fn part_b_multi_is_one_transaction() {
     let mut tree = tree();
     let operations = vec![plain("/a"), plain("/a/b"), set("/a", "new", 0)];
 
@@ -132,7 +132,7 @@ fn part_b_multi_happens_as_a_whole() {
 /// succeeded. The last argument of `create` says whether the znode is sequential, and the version -1 matches
 /// any.
 #[test]
-fn part_b_multi_that_fails_leaves_no_trace() {
+fn part_b_failed_multi_changes_nothing() {
     let mut tree = tree();
     for operation in [plain("/a"), create("/mine", Kind::Ephemeral, false)] {
         let _ = apply(&mut tree, operation);
@@ -195,7 +195,7 @@ fn part_b_multi_that_fails_leaves_no_trace() {
 /// Applies the same random transactions to a tree and to a simple model of it. After each one, `Comparison`
 /// checks that both have the same result, events, znodes and sessions.
 #[test]
-fn part_b_random_multis_agree_with_a_map() {
+fn part_b_random_multis_agree_with_a_model() {
     for seed in 0..20 {
         let mut comparison = Comparison::new(seed);
         // Each of 3 rounds applies 12 single operations and 12 multis. It then closes one of the two
@@ -338,7 +338,7 @@ fn expect_durable(rule: &str, service: &mut Service) {
 /// Lowers `snapshot_after`, the log size in bytes above which a snapshot is due. Checks that the server
 /// recovers from its snapshots, and that it takes them exactly when they are due.
 #[test]
-fn part_b_snapshot_takes_the_place_of_the_log() {
+fn part_b_snapshot_and_log_restore_the_same_tree() {
     // Crash after each number of writes, so that some crashes directly follow a snapshot. The log of
     // 40 writes is several times as large as the limit of 300 bytes.
     for writes in 0..=40 {
@@ -514,7 +514,7 @@ fn check_snapshots_with_restarts_every(period: u64) {
 /// Three clients open sessions with a timeout of 4 s. One then sends nothing, one pings every second, and one
 /// loses its connection.
 #[test]
-fn part_b_session_expires_without_a_sign_of_life() {
+fn part_b_idle_session_expires_after_its_timeout() {
     // The server checks for expired sessions 4 times per tick of 2 s.
     const CHECK_INTERVAL_MS: u32 = 2_000 / 4;
     // A session is still open at exactly 4,000 ms, and expires at the check after that.
@@ -598,7 +598,7 @@ fn check_sessions_with_different_timeouts() {
 }
 
 #[test]
-fn part_b_wrong_password_gets_no_session() {
+fn part_b_resuming_a_session_needs_its_password() {
     let mut service = Service::start();
     let granted = service.session(1);
     let stolen = Handshake { session: granted.session, password: vec![0; 16], ..Handshake::default() };

@@ -56,7 +56,7 @@ fn part_c_watch_fires_once() {
 }
 
 #[test]
-fn part_c_watch_waits_for_a_node_that_is_not_there() {
+fn part_c_exists_watch_fires_when_the_znode_is_created() {
     let mut service = service();
     let _ = service.ask(2, exists("/new", true));
     expect(
@@ -67,7 +67,7 @@ fn part_c_watch_waits_for_a_node_that_is_not_there() {
 }
 
 #[test]
-fn part_c_children_are_watched_by_name() {
+fn part_c_child_watch_fires_only_when_the_child_list_changes() {
     let mut service = service();
     let _ = service.ask(2, children("/a", true));
     expect(
@@ -88,7 +88,7 @@ fn part_c_children_are_watched_by_name() {
 }
 
 #[test]
-fn part_c_deletion_is_told_once_and_then_to_the_parent() {
+fn part_c_delete_fires_the_znodes_watch_before_the_parents() {
     let mut service = service();
     for request in [get("/a/b", true), children("/a/b", true), children("/a", true)] {
         let _ = service.ask(2, request);
@@ -111,7 +111,7 @@ fn part_c_deletion_is_told_once_and_then_to_the_parent() {
 /// A client changes a znode that it watches itself. Both happen on connection 1, because the order of an
 /// event and a reply matters only within one connection.
 #[test]
-fn part_c_event_comes_before_the_answer() {
+fn part_c_watch_event_precedes_replies_that_reveal_the_change() {
     let mut service = service();
     let _ = service.ask(1, get("/a", true));
 
@@ -177,7 +177,7 @@ fn expect_table(connections: &[&[Watch]], became: EventType, changed: &str) {
 }
 
 #[test]
-fn part_c_persistent_watches_stay() {
+fn part_c_persistent_watches_remain_after_firing() {
     let mut service = service();
     for (path, mode) in [("/a", WatchMode::Persistent), ("/", WatchMode::Recursive)] {
         let _ = service.ask(2, Request::AddWatch { path: path.to_string(), mode });
@@ -226,7 +226,7 @@ fn part_c_persistent_watches_stay() {
 /// A watcher loses its connection, and misses five changes. On a new connection, it sends `SetWatches` with
 /// its watches and `seen`, the last zxid that it saw.
 #[test]
-fn part_c_returning_client_hears_what_it_missed() {
+fn part_c_reconnected_client_receives_missed_watch_events() {
     let mut service = service();
     for path in ["/gone", "/left", "/same"] {
         let _ = service.write(1, plain(path));

@@ -40,7 +40,7 @@ fn trial(seed: u64) -> Trial {
 }
 
 #[test]
-fn part_d_store_refuses_a_former_holder() {
+fn part_d_store_rejects_a_stale_fencing_token() {
     let (mut store, _) = Solo::start(NodeId(0), || Node::Store(Store::default()));
     for token in [3, 3, 7, 5, 6, 7, 8, 7, 1] {
         store.receive(NodeId(1), coordination::Message::Store { token });
@@ -98,7 +98,7 @@ impl Zk for FakeSession {
 /// cannot know whether the znode was created. A `FakeSession` answers each request with the next of its
 /// `answers`.
 #[test]
-fn part_d_client_whose_answer_is_lost_finds_its_own_node() {
+fn part_d_client_finds_its_own_znode_after_a_lost_create_reply() {
     // Runs `take_a_number` in a session that loses the reply to the first create, and then lists `children`
     // under /lock. Returns a description of the requests and the result.
     let take = |children: &[&str]| {
@@ -488,7 +488,7 @@ fn part_d_barrier_opens_when_all_are_there() {
 /// The naive barrier in `recipes::original` hangs under some of these seeds, because members that leave hide
 /// the full count from a slow member. Your barrier must not hang under any of them.
 #[test]
-fn part_d_races_of_the_first_barrier_are_gone() {
+fn part_d_barrier_never_hangs_where_the_naive_one_does() {
     const MEMBERS: u32 = 5;
     // Simulates `roles`, and returns whether all clients have finished, and the simulation.
     let run = |roles: Roles, seed: u64| {

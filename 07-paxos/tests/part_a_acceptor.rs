@@ -65,7 +65,7 @@ fn describe(messages: &[(NodeId, Message)]) -> String {
 }
 
 #[test]
-fn part_a_is_silent_until_it_is_asked() {
+fn part_a_new_acceptor_sends_nothing_and_sets_no_timer() {
     let (solo, sent) = Solo::start(ME, || Node::Acceptor(Acceptor::new(LEARNERS.to_vec())));
     expect("an acceptor sends nothing when it starts", sent, &[]);
     let timers: Vec<_> = solo.timers().map(|(timer, _)| timer).collect();
@@ -76,7 +76,7 @@ fn part_a_is_silent_until_it_is_asked() {
 }
 
 #[test]
-fn part_a_promises_the_first_ballot_it_hears_of() {
+fn part_a_acceptor_promises_the_first_prepare() {
     let mut acceptor = acceptor();
     let sent = acceptor.receive(P1, prepare(1, P1));
     expect(
@@ -131,7 +131,7 @@ fn part_a_promises_the_same_ballot_again() {
 }
 
 #[test]
-fn part_a_accepts_what_it_has_promised() {
+fn part_a_acceptor_sends_accepted_to_proposer_and_learners() {
     let mut acceptor = acceptor();
     acceptor.receive(P1, prepare(1, P1));
     let red = proposal(1, P1, "red");
@@ -156,7 +156,7 @@ fn part_a_refuses_an_accept_below_its_promise() {
 }
 
 #[test]
-fn part_a_accepts_a_ballot_it_was_never_asked_to_promise() {
+fn part_a_acceptor_accepts_a_ballot_whose_prepare_it_missed() {
     let mut acceptor = acceptor();
     // This acceptor missed the Prepare, but a majority of the others promised.
     let red = proposal(2, P2, "red");

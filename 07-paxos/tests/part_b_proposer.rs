@@ -136,7 +136,7 @@ fn part_b_two_majorities_always_overlap() {
 }
 
 #[test]
-fn part_b_waits_for_a_request() {
+fn part_b_proposer_sends_nothing_before_the_first_request() {
     let (solo, sent) =
         Solo::start(ME, || Node::Proposer(Proposer::new(A[..3].to_vec(), Timeouts::default())));
     assert!(
@@ -149,7 +149,7 @@ fn part_b_waits_for_a_request() {
 }
 
 #[test]
-fn part_b_begins_a_ballot_of_its_own() {
+fn part_b_proposer_sends_prepare_with_its_own_ballot() {
     let mut solo = proposer(3);
     let (ballot, to) = prepares(&solo.receive(CLIENT, request("red")));
     assert!(
@@ -252,7 +252,7 @@ fn expect_adopts(value: &str, promises: [(NodeId, Option<Proposal>); 3]) {
 }
 
 #[test]
-fn part_b_counts_acceptors_not_messages() {
+fn part_b_proposer_counts_duplicate_replies_once() {
     let mut solo = proposer(5);
     let (ballot, _) = prepares(&solo.receive(CLIENT, request("red")));
     // The network delivers the same promise 3 times.
@@ -324,7 +324,7 @@ fn part_b_ignores_promises_of_another_ballot() {
 }
 
 #[test]
-fn part_b_tells_the_client_when_a_majority_has_accepted() {
+fn part_b_proposer_answers_clients_once_the_value_is_chosen() {
     let mut solo = proposer(3);
     let (ballot, _) = prepares(&solo.receive(CLIENT, request("red")));
     promise(&mut solo, A[0], ballot, None);
@@ -407,7 +407,7 @@ fn part_b_keeps_one_value_within_a_ballot() {
 }
 
 #[test]
-fn part_b_sends_again_to_the_acceptors_that_are_silent() {
+fn part_b_proposer_retransmits_only_to_silent_acceptors() {
     let mut solo = proposer(3);
     let (ballot, _) = prepares(&solo.receive(CLIENT, request("red")));
     promise(&mut solo, A[1], ballot, None);

@@ -62,7 +62,7 @@ fn expect_durable(rule: &str, sent: &[Sent<Message>]) {
 }
 
 #[test]
-fn part_d_keeps_its_promise_over_a_crash() {
+fn part_d_acceptor_promise_survives_a_crash() {
     let mut acceptor = acceptor();
     let sent = acceptor.receive(P2, Message::Prepare { ballot: ballot(5, P2) });
     expect_durable("(4) a promise is durable before it is sent", &sent);
@@ -189,7 +189,7 @@ fn part_d_remembers_what_it_has_accepted_over_a_crash() {
 }
 
 #[test]
-fn part_d_starts_afresh_when_it_never_promised() {
+fn part_d_acceptor_with_empty_storage_starts_without_a_promise() {
     let mut acceptor = acceptor();
     acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
     let View::Acceptor { promised, accepted } = acceptor.process().view() else {
@@ -205,7 +205,7 @@ fn part_d_starts_afresh_when_it_never_promised() {
 /// A proposer receives a request and crashes, 5 times in a row. Each incarnation must start a higher ballot
 /// than all earlier ones.
 #[test]
-fn part_d_never_uses_a_ballot_twice() {
+fn part_d_restarted_proposer_never_reuses_a_ballot() {
     const ACCEPTORS: [NodeId; 3] = [NodeId(3), NodeId(4), NodeId(5)];
     const CLIENT: NodeId = NodeId(9);
     const RIVAL_LEAD_IN_ROUNDS: u64 = 1_000;

@@ -9,7 +9,7 @@ fn data(text: &str) -> Data {
 }
 
 #[test]
-fn part_a_empty_window_ends_before_it_begins() {
+fn part_a_empty_window_has_leading_edge_before_trailing_edge() {
     let window = TransmitWindow::new(Sqn(0), 3);
     expect(
         "an empty window ends just before it begins (trail, lead)",
@@ -19,14 +19,14 @@ fn part_a_empty_window_ends_before_it_begins() {
 }
 
 #[test]
-fn part_a_number_after_the_last_is_zero() {
+fn part_a_sequence_numbers_wrap_around_to_zero() {
     expect("0 follows u32::MAX", Sqn(0), Sqn(u32::MAX).plus(1));
     expect("0 is 1 ahead of u32::MAX", 1, Sqn(0).ahead_of(Sqn(u32::MAX)));
     expect("u32::MAX is 1 behind 0", -1, Sqn(u32::MAX).ahead_of(Sqn(0)));
 }
 
 #[test]
-fn part_a_later_number_is_less_than_half_the_circle_ahead() {
+fn part_a_sequence_distance_is_correct_up_to_half_the_range() {
     for first in [0, 1, 1 << 31, u32::MAX - 5, u32::MAX] {
         for ahead in [0, 1, 1_000, (1 << 31) - 1] {
             expect(
@@ -45,7 +45,7 @@ fn part_a_later_number_is_less_than_half_the_circle_ahead() {
 
 /// Four packets enter a window of 3, so the first one is evicted.
 #[test]
-fn part_a_full_window_gives_up_its_oldest_packet() {
+fn part_a_full_window_evicts_its_oldest_packet() {
     // The sequence numbers wrap around between the second and the third packet.
     let mut window = TransmitWindow::new(Sqn(u32::MAX - 1), 3);
 
@@ -104,7 +104,7 @@ fn check_against_a_list(size: usize) {
 
 /// `get` is called with numbers outside the window, first while it is empty and then while it holds packet 7.
 #[test]
-fn part_a_window_has_no_packet_that_was_not_sent() {
+fn part_a_window_returns_no_packet_outside_its_edges() {
     let mut window = TransmitWindow::new(Sqn(7), 3);
     for sqn in [window.lead(), window.trail()] {
         expect(format!("an empty window has no packet {sqn}"), None, window.get(sqn));

@@ -74,7 +74,7 @@ fn part_b_small_messages_share_a_packet_as_zeromq_packs_them() {
 
 /// Messages with parts of 0 to 5,000 bytes are packed, and must be unpacked unchanged.
 #[test]
-fn part_b_messages_of_any_size_come_back_whole() {
+fn part_b_messages_of_any_size_are_reassembled() {
     // A part of 253 bytes is the largest whose frame has a 1-byte length field. One of 1,400 bytes is just
     // smaller than a packet's largest payload, `MOST_DATA`, and the last two cannot fit in one packet.
     let sizes = [0, 1, 253, 254, 255, 1_400, MOST_DATA, 5_000];
@@ -134,7 +134,7 @@ fn part_b_late_receiver_begins_at_the_next_message() {
 
 /// Each packet in turn is lost, and the unpacker must not join the bytes before and after the gap.
 #[test]
-fn part_b_after_a_loss_no_message_is_made_of_two() {
+fn part_b_packet_loss_never_yields_a_corrupt_message() {
     // Each message is filled with its own number, so that a mixture of two is recognized. It is longer than a
     // packet, so one lost packet damages at most 2 of the 4 messages.
     let messages: Vec<Parts> = (0..4_u8).map(|number| message(&[&[number; 2_000]])).collect();
@@ -159,7 +159,7 @@ fn part_b_after_a_loss_no_message_is_made_of_two() {
 /// Packets of various sizes ask a bucket for tokens, and either pass (`Ok`) or get the time to wait (`Err`).
 /// The calls are `TokenBucket::new(tokens per second, capacity)` and `take(bytes, now)`.
 #[test]
-fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
+fn part_b_token_bucket_enforces_its_rate_and_capacity() {
     // This bucket holds 1,000 tokens, and gains 10 per ms, which is one every 100 µs.
     let mut bucket = TokenBucket::new(10_000, 1_000);
     let at = |ms: u64| Time::ZERO + Duration::from_millis(ms);
@@ -239,7 +239,7 @@ fn part_b_bucket_lets_pass_its_rate_and_one_burst() {
 /// The unpacker gets malformed payloads, including one with a forged length, and must return an error. A
 /// payload is a 2-byte offset, followed by frames of a length, flags and a body.
 #[test]
-fn part_b_malformed_streams_are_refused_without_their_memory() {
+fn part_b_unpacker_rejects_invalid_lengths_and_offsets() {
     for stream in [
         // `\xff` announces an 8-byte length, here 0x7f00_0000_0000_0000, far above the limit of 1 GiB.
         &b"\0\0\xff\x7f\0\0\0\0\0\0\0\0"[..],
@@ -353,7 +353,7 @@ proptest! {
     /// Random messages are unpacked twice: from the packer's packets, and then from packets of random
     /// lengths, some of which are lost.
     #[test]
-    fn part_b_any_messages_come_back(
+    fn part_b_random_messages_survive_packing_and_unpacking(
         messages in any_messages(),
         // 2 to 5 packet lengths, each tiny, so that it splits frame headers, or large enough for many frames.
         lengths in vec(prop_oneof![1_usize..8, 200_usize..MOST_DATA - 2], 2..6),

@@ -100,7 +100,7 @@ fn payload(text: &str) -> Data {
 /// A source starts, and has nothing to publish. `Source::start` sends 3 SPMs, because any one of them may be
 /// lost.
 #[test]
-fn part_c_begins_with_three_spms() {
+fn part_c_new_source_sends_three_spms() {
     // The pace is arbitrary, because no data is sent. `work` is an empty workload, and `sent` counts its
     // messages.
     let pace = Pace { rate: 1_000, burst: 1_000, window: 1 };
@@ -124,7 +124,7 @@ fn part_c_begins_with_three_spms() {
 
 /// A source publishes short and long messages, first with enough tokens and then with too few.
 #[test]
-fn part_c_data_are_numbered_and_go_to_the_whole_group() {
+fn part_c_data_packets_are_numbered_and_multicast() {
     let mut source = source(10);
 
     // Three short messages become the packets 0, 1 and 2.
@@ -311,7 +311,7 @@ fn check_spms_at_a_steady_rate(window: u32) {
 /// Receivers request packets that are still in the source's window. No time passes during the test, so every
 /// earlier repair counts as recent.
 #[test]
-fn part_c_nak_is_confirmed_to_the_group_and_then_repaired_for_it() {
+fn part_c_nak_is_answered_by_multicast_ncf_and_rdata() {
     let mut source = source(10);
 
     // The source publishes packet 0, and the first receiver requests it.
@@ -354,7 +354,7 @@ fn part_c_nak_is_confirmed_to_the_group_and_then_repaired_for_it() {
 
 /// Several NAKs request the same packet, and the source retransmits it at most once in 100 ms.
 #[test]
-fn part_c_one_repair_serves_all_that_ask_at_about_the_same_time() {
+fn part_c_naks_in_quick_succession_cause_one_repair() {
     let mut source = source(10);
     publish(&mut source, "news");
     source.receive(FIRST, nak(&[0]));
@@ -402,7 +402,7 @@ fn part_c_one_repair_serves_all_that_ask_at_about_the_same_time() {
 }
 
 #[test]
-fn part_c_packet_that_is_asked_for_later_is_repaired_again() {
+fn part_c_later_nak_causes_another_repair() {
     let mut source = source(10);
     publish(&mut source, "news");
     source.receive(FIRST, nak(&[0]));
@@ -463,7 +463,7 @@ fn part_c_naks_for_other_sources_are_ignored() {
 /// provided code waits 100 ms before each of the first 16 heartbeats, so that one is likely to arrive even if
 /// the network loses half of all packets. It then waits 1.3 s, 7 s, 16 s, 25 s and 30 s.
 #[test]
-fn part_c_repair_is_followed_by_many_heartbeats_since_half_of_them_may_be_lost() {
+fn part_c_data_and_repairs_are_followed_by_fast_heartbeats() {
     const FAST_HEARTBEATS: usize = 16;
     // The fast heartbeats, and the two that follow after 1.3 s and 7 s. The next interval is 16 s.
     const HEARTBEATS: usize = FAST_HEARTBEATS + 2;

@@ -316,7 +316,7 @@ fn part_d_confirm_waits_for_the_repair() {
 /// Packets 0 and 2, counted from `first`, never arrive, and each may have 2 NAKs. The back-off in
 /// `ask(now, back_off)` matters only if a timeout starts a new one; the other calls pass 1 ms.
 #[test]
-fn part_d_ask_follows_the_deadlines() {
+fn part_d_ask_alternates_between_back_off_and_waiting() {
     for first in STARTS {
         let rule = counted_from(first);
         let patience = Patience {
@@ -657,7 +657,7 @@ fn check_ask(before: &[State]) {
 /// such a window, each `check_…` function predicts the states after one call, and `expect_states` compares
 /// them.
 #[test]
-fn part_d_window_handles_every_state() {
+fn part_d_window_methods_are_correct_for_all_packet_states() {
     // `WAIT_NCF` and `WAIT_DATA` are both `State::Waiting`, because a test can tell them apart only by their
     // deadlines, 300 and 500 ms.
     let states = [BACK_OFF, WAIT_NCF, WAIT_DATA, State::Received, State::Lost];
@@ -677,7 +677,7 @@ fn part_d_window_handles_every_state() {
 }
 
 #[test]
-fn part_d_packets_that_overtake_wait_for_those_before_them() {
+fn part_d_reordered_packets_are_delivered_once_and_in_order() {
     let mut receiver = receiver_from(u32::MAX);
     receiver.receive(SOURCE, odata(1));
     receiver.receive(SOURCE, odata(0));
@@ -694,7 +694,7 @@ fn part_d_packets_that_overtake_wait_for_those_before_them() {
 
 /// A receiver detects a gap, and requests it only after a random back-off.
 #[test]
-fn part_d_gap_is_asked_for_after_a_random_wait() {
+fn part_d_gap_causes_a_nak_after_a_random_back_off() {
     // Each of 20 receivers, with its own seed, gets packet 3 and misses packets 0 to 2.
     let waits = (0..20).map(|seed| {
         let make = || Node::Receiver(Receiver::new(vec![SOURCE], Patience::default()));
@@ -757,7 +757,7 @@ fn part_d_gap_is_asked_for_after_a_random_wait() {
 
 /// The NCF for another receiver's NAK suppresses this receiver's own NAK, and makes it wait for the repair.
 #[test]
-fn part_d_confirmation_of_another_nak_keeps_the_own_back() {
+fn part_d_ncf_suppresses_the_receivers_own_nak() {
     // Packet 0 is missing, and its NCF arrives during the back-off.
     let mut receiver = receiver_from(0);
     let mut sent = receiver.receive(SOURCE, odata(1));
@@ -865,7 +865,7 @@ fn check_ncf_of_new_packets(first: Sqn, offsets: [u32; 3]) {
 
 /// Packet 0 is missing. Its first NAK gets no NCF, and its second gets an NCF but no repair.
 #[test]
-fn part_d_asks_again_when_no_confirmation_and_when_no_repair_comes() {
+fn part_d_nak_is_repeated_if_the_ncf_or_repair_is_lost() {
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, odata(1));
 
@@ -929,7 +929,7 @@ fn part_d_asks_again_when_no_confirmation_and_when_no_repair_comes() {
 
 /// Packet 1 arrives, but packet 0 never does. By default, a receiver sends 50 NAKs for a packet.
 #[test]
-fn part_d_packet_is_given_up_after_its_last_try() {
+fn part_d_packet_is_reported_lost_after_the_last_nak() {
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, odata(1));
     // The source confirms every retransmission request (NAK), but the retransmission never arrives, as
@@ -969,7 +969,7 @@ fn part_d_packet_is_given_up_after_its_last_try() {
 
 /// A receiver divides its missing packets among NAKs: at most 63 in each, and separately for each source.
 #[test]
-fn part_d_nak_asks_for_no_more_packets_than_it_can_name() {
+fn part_d_nak_lists_at_most_63_packets() {
     // An SPM with the lead 69 reveals that packets 0 to 69 are missing, which is too many for one NAK.
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, spm(1, 0, 69));
@@ -1137,7 +1137,7 @@ fn check_timer_of_two_sources(urgent: Tsi, other: Tsi) {
 
 /// A session expires 300 s after its newest SPM, and no other packet extends that time.
 #[test]
-fn part_d_source_expires_when_it_is_silent() {
+fn part_d_session_expires_without_spms() {
     let mut receiver = receiver_from(0);
     let expires = |receiver: &Solo<Node>| {
         let mut timers = receiver.timers();
@@ -1294,7 +1294,7 @@ fn part_d_fin_reveals_a_lost_last_packet() {
 /// A receiver gets data before any SPM, and can send its NAK only once an SPM has provided the source's
 /// address.
 #[test]
-fn part_d_naks_wait_for_an_address() {
+fn part_d_naks_wait_until_an_spm_gives_the_source_address() {
     // The first SPM of a session can have any number, and can also be its last.
     // These have the numbers 0, `u32::MAX` and 9, and each announces packets 0 to 4.
     for first_spm in [spm(0, 0, 4), spm(u32::MAX, 0, 4), fin(9, 0, 4)] {
@@ -1362,7 +1362,7 @@ fn check_packets_before_the_first_spm() {
 /// A receiver joins when the source has reached packet 70. It must request no older packet, although the
 /// source could still repair packets 20 to 69.
 #[test]
-fn part_d_late_receiver_asks_for_nothing_of_the_past() {
+fn part_d_late_joiner_requests_no_earlier_packets() {
     let spm_for_20_to_70 = spm(3, 20, 70);
     let make = || Node::Receiver(Receiver::new(vec![SOURCE], Patience::default()));
     let (mut receiver, _) = Solo::start(NodeId(0), make);
@@ -1405,7 +1405,7 @@ fn part_d_late_receiver_asks_for_nothing_of_the_past() {
 /// the messages. In the expected outputs, "6" is the message of packet 6, and "lost 2" counts two lost
 /// packets.
 #[test]
-fn part_d_loss_beyond_repair_is_told_before_the_next_message() {
+fn part_d_unrecoverable_loss_is_reported_before_the_next_message() {
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, odata(0));
     receiver.receive(SOURCE, odata(4));
@@ -1497,7 +1497,7 @@ fn part_d_loss_beyond_repair_is_told_before_the_next_message() {
 
 /// A source sends packets 0 and 1, and ends its session. Packet 0 arrives last.
 #[test]
-fn part_d_end_of_a_source_is_told_once_all_has_come() {
+fn part_d_session_end_is_reported_once_after_the_last_packet() {
     let mut receiver = receiver_from(0);
     receiver.receive(SOURCE, odata(1));
 

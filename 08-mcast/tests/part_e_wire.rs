@@ -222,7 +222,7 @@ fn part_e_datagrams_of_libzmq_are_read() {
 
 /// A NAK with the most sequence numbers that it can hold, 63, is encoded and decoded again.
 #[test]
-fn part_e_longest_list_of_naks_comes_back() {
+fn part_e_longest_nak_list_survives_encoding_and_decoding() {
     // The numbers wrap around after the tenth.
     let sqns = (0..MAX_NAK_SQNS as u32).map(|number| Sqn(u32::MAX - 9).plus(number)).collect();
     let nak = Packet::Nak { tsi: TSI, sqns, source: PATH };
@@ -263,7 +263,7 @@ fn part_e_packets_for_other_ports_are_refused() {
 }
 
 #[test]
-fn part_e_flipped_bit_is_noticed() {
+fn part_e_checksum_detects_every_flipped_bit() {
     for (packet, bytes) in golden() {
         for bit in 0..bytes.len() * 8 {
             let mut damaged = bytes.clone();
@@ -281,7 +281,7 @@ fn part_e_flipped_bit_is_noticed() {
 
 /// Long packets are encoded, and for some of them, adding the carries back into the checksum carries again.
 #[test]
-fn part_e_checksum_carries_as_often_as_it_must() {
+fn part_e_checksum_handles_repeated_carries() {
     // The payload's 700 words add up to about 700 × 0x7777, which is 326 × 65,536, so there are about 326
     // carries. Adding them back carries again if the low 16 bits of the sum are among their 326 highest
     // values. The first word moves those bits through their whole range, so steps of 64 reach that case about
@@ -307,7 +307,7 @@ fn part_e_checksum_carries_as_often_as_it_must() {
 
 /// A datagram is rejected if it is longer than its header's payload length says, or if it is truncated.
 #[test]
-fn part_e_data_are_as_long_as_their_head_says() {
+fn part_e_packet_with_the_wrong_length_is_rejected() {
     for (packet, mut bytes) in golden().into_iter().chain(constructed()) {
         if matches!(packet, Packet::Odata { .. } | Packet::Rdata { .. }) {
             // Appending a zero byte does not change the checksum, so only the length field can reveal it.
@@ -344,7 +344,7 @@ fn part_e_data_are_as_long_as_their_head_says() {
 /// Randomly damaged copies of the captured datagrams may be decoded or rejected, but must never cause a
 /// panic.
 #[test]
-fn part_e_damaged_datagrams_are_refused_or_read_and_never_panic() {
+fn part_e_decoder_never_panics_on_corrupted_datagrams() {
     let seed = 8;
     let mut mutations = Mutations::new(seed);
     let golden = golden();

@@ -31,7 +31,7 @@ fn busy_primary(last: u64) -> Solo<Node> {
 }
 
 #[test]
-fn part_a_first_view_begins_without_a_word() {
+fn part_a_new_backup_has_an_empty_log_and_a_view_change_timer() {
     let backup = replica(R2, 3);
     expect_numbers("a new replica has an empty log", &backup, 0, 0);
     assert!(
@@ -53,7 +53,7 @@ fn part_a_primary_sends_a_request_to_all_backups() {
 }
 
 #[test]
-fn part_a_backups_leave_requests_to_the_primary() {
+fn part_a_backup_ignores_client_requests() {
     let mut backup = replica(R2, 3);
     expect_no(
         "only the primary orders requests",
@@ -248,7 +248,7 @@ fn check_primary_follows_its_model() {
 }
 
 #[test]
-fn part_a_acknowledgement_covers_everything_before() {
+fn part_a_prepare_ok_acknowledges_all_earlier_operations() {
     let mut primary = busy_primary(1);
     primary.receive(CLIENTS, request_message(set(8, 1)));
     primary.receive(CLIENTS, request_message(set(9, 1)));
@@ -273,7 +273,7 @@ fn part_a_acknowledgement_covers_everything_before() {
 }
 
 #[test]
-fn part_a_requests_that_wait_share_the_next_prepare() {
+fn part_a_waiting_requests_are_batched_into_the_next_prepare() {
     let mut primary = replica(R1, 3);
     primary.receive(CLIENTS, request_message(set(7, 1)));
     primary.receive(CLIENTS, request_message(set(8, 1)));
@@ -333,7 +333,7 @@ fn part_a_repeated_request_is_executed_once() {
 }
 
 #[test]
-fn part_a_request_before_the_latest_is_ignored() {
+fn part_a_outdated_client_request_is_ignored() {
     let mut primary = replica(R1, 3);
     for number in [1, 2] {
         primary.receive(CLIENTS, request_message(set(7, number)));
@@ -417,7 +417,7 @@ fn check_client_table_follows_its_model() {
 }
 
 #[test]
-fn part_a_restarted_client_may_have_two_requests_under_way() {
+fn part_a_overlapping_requests_of_restarted_client_execute_once() {
     let mut primary = busy_primary(1);
     // The client has restarted, and continues with its next request-number.
     primary.receive(CLIENTS, request_message(set(7, 2)));
@@ -441,7 +441,7 @@ fn part_a_restarted_client_may_have_two_requests_under_way() {
 }
 
 #[test]
-fn part_a_request_that_found_no_room_is_taken_later() {
+fn part_a_request_dropped_by_a_full_queue_is_admitted_on_retry() {
     let mut primary = replica_with(R1, 3, Settings { checkpoint_bytes: usize::MAX, ..Settings::default() });
     for client in 0..20 {
         let command = Command::Set { key: "k".to_string(), value: "v".repeat(1 << 20) };
@@ -466,7 +466,7 @@ fn part_a_request_that_found_no_room_is_taken_later() {
 }
 
 #[test]
-fn part_a_request_counts_once_it_is_on_disk() {
+fn part_a_sent_or_acknowledged_request_survives_a_crash() {
     let settings = log_on_disk();
     let mut primary = replica_with(R1, 3, settings);
     let mut backup = replica_with(R2, 3, settings);
@@ -491,7 +491,7 @@ fn part_a_request_counts_once_it_is_on_disk() {
 }
 
 #[test]
-fn part_a_clients_with_equal_numbers_get_their_own_replies() {
+fn part_a_clients_with_equal_request_numbers_get_own_replies() {
     let mut primary = replica(R1, 3);
     let seven = NodeId(7);
     let eight = NodeId(8);
@@ -513,7 +513,7 @@ fn part_a_clients_with_equal_numbers_get_their_own_replies() {
 }
 
 #[test]
-fn part_a_backup_takes_nothing_after_a_gap() {
+fn part_a_backup_does_not_log_a_prepare_after_a_gap() {
     let mut backup = replica(R2, 3);
     // Announce a later epoch, so that the provided code sends a GetState. While that is outstanding,
     // `fetch_state` returns early, so this test does not need Part C to be solved.

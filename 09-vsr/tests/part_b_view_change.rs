@@ -43,7 +43,7 @@ fn check_every_view_change_is_persisted() {
 }
 
 #[test]
-fn part_b_silence_of_the_primary_begins_a_view_change() {
+fn part_b_primary_timeout_starts_a_view_change() {
     let mut backup = replica(R3, 3);
     let sent = time_out_primary(&mut backup);
     expect_durable("(6) the view is persisted before StartViewChange is sent", &sent);
@@ -84,7 +84,7 @@ fn check_only_current_joiners_count() {
 }
 
 #[test]
-fn part_b_quorum_of_wishes_sends_the_log_to_the_new_primary() {
+fn part_b_do_view_change_is_sent_once_a_quorum_has_joined() {
     let mut backup = backup(R3, 2);
     let sent = backup.receive(R1, start_view_change(1));
     let report = do_view_change(1, view(0), log(7, 2), 0);
@@ -151,7 +151,7 @@ fn check_failed_view_change_is_forgotten() {
 }
 
 #[test]
-fn part_b_report_for_an_earlier_view_does_not_count() {
+fn part_b_do_view_change_for_an_earlier_view_does_not_count() {
     // The role of primary rotates, so R2 is the primary of both view 1 and view 4.
     let mut primary = backup(R2, 1);
     primary.receive(R3, start_view_change(4));
@@ -184,7 +184,7 @@ fn part_b_report_for_an_earlier_view_does_not_count() {
 }
 
 #[test]
-fn part_b_joined_view_ends_all_earlier_ones() {
+fn part_b_replica_in_a_view_change_ignores_earlier_views() {
     let mut backup = backup(R3, 1);
     backup.receive(R2, start_view_change(1));
     let late = Message::Prepare { view: view(0), op: 2, requests: vec![set(7, 2)], commit: 1 };
@@ -299,7 +299,7 @@ fn part_b_longest_log_wins_within_a_view() {
 }
 
 #[test]
-fn part_b_new_primary_executes_what_anybody_knows_to_be_committed() {
+fn part_b_new_primary_uses_the_highest_commit_number() {
     let mut primary = backup(R2, 2);
     primary.receive(R3, start_view_change(1));
     // R3 has a shorter log, but a higher commit-number.
@@ -319,7 +319,7 @@ fn part_b_new_primary_executes_what_anybody_knows_to_be_committed() {
 }
 
 #[test]
-fn part_b_failed_view_change_leaves_the_last_normal_view() {
+fn part_b_failed_view_change_keeps_the_last_normal_view() {
     let mut backup = backup(R1, 0);
     // Views 1 and 2 never start.
     backup.receive(R3, start_view_change(1));
@@ -367,7 +367,7 @@ fn check_start_view_replaces_any_log() {
 }
 
 #[test]
-fn part_b_backup_confirms_the_log_of_the_new_view() {
+fn part_b_backup_stores_and_acknowledges_the_new_views_log() {
     let mut backup = backup(R3, 1);
     let sent = backup.receive(R2, Message::StartView { view: view(1), log: log(7, 2), commit: 1 });
     let confirms = Message::PrepareOk { view: view(1), op: 2 };
@@ -385,7 +385,7 @@ fn part_b_backup_confirms_the_log_of_the_new_view() {
 }
 
 #[test]
-fn part_b_view_begins_once() {
+fn part_b_delayed_view_change_messages_have_no_effect() {
     let mut follower = backup(R3, 0);
     let start = Message::StartView { view: view(1), log: log(7, 1), commit: 0 };
     follower.receive(R2, start.clone());

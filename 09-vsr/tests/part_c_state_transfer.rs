@@ -38,7 +38,7 @@ fn check_any_gap_is_fetched() {
 }
 
 #[test]
-fn part_c_gap_is_fetched_and_not_acknowledged() {
+fn part_c_backup_fetches_missing_operations_after_a_gap() {
     let mut backup = replica(R2, 3);
     let second = Message::Prepare { view: view(0), op: 2, requests: vec![set(7, 2)], commit: 1 };
     let rule = "a backup that lacks operation 1 sends GetState, and does not acknowledge operation 2";
@@ -76,7 +76,7 @@ fn part_c_gap_is_fetched_and_not_acknowledged() {
 }
 
 #[test]
-fn part_c_log_stays_until_that_of_the_later_view_is_there() {
+fn part_c_uncommitted_entries_are_kept_until_new_state_arrives() {
     let mut backup = replica(R1, 5);
     backup.receive(CLIENTS, request_message(set(7, 1)));
     let sent = backup.receive(R2, Message::Commit { view: view(1), commit: 0 });
@@ -164,7 +164,7 @@ fn part_c_log_of_a_later_view_replaces_what_was_not_committed() {
 }
 
 #[test]
-fn part_c_replica_answers_in_its_own_view_only() {
+fn part_c_get_state_is_answered_only_in_the_requested_view() {
     let mut backup = replica(R2, 3);
     backup.receive(R1, Message::Prepare { view: view(0), op: 1, requests: vec![set(7, 1)], commit: 0 });
     expect_sent(
@@ -215,7 +215,7 @@ fn part_c_replica_answers_in_its_own_view_only() {
 }
 
 #[test]
-fn part_c_late_state_changes_nothing() {
+fn part_c_stale_new_state_is_ignored() {
     let mut backup = replica(R2, 3);
     let requests = vec![set(7, 1), set(7, 2)];
     backup.receive(R1, Message::Prepare { view: view(0), op: 2, requests, commit: 0 });

@@ -43,7 +43,7 @@ fn expect_recovering(rule: &str, replica: &Solo<Node>) {
 }
 
 #[test]
-fn part_d_recovering_replica_takes_part_in_nothing() {
+fn part_d_recovering_replica_ignores_protocol_messages() {
     let (mut backup, _) = crashed(R3, 3);
     let prepare = Message::Prepare { view: view(0), op: 1, requests: vec![set(7, 1)], commit: 0 };
     expect_no("a recovering replica ignores a Prepare", &backup.receive(R1, prepare), &["PrepareOk"]);
@@ -90,7 +90,7 @@ fn check_response_depends_only_on_the_role() {
 }
 
 #[test]
-fn part_d_primary_alone_sends_its_log() {
+fn part_d_only_the_primary_answers_recovery_with_its_log() {
     let recovery = Message::Recovery { nonce: 5, view: view(0) };
     let mut backup = replica(R2, 3);
     expect_sent(
@@ -170,7 +170,7 @@ fn check_recovery_ends_with_the_last_needed_response() {
 }
 
 #[test]
-fn part_d_comes_back_with_the_log_of_the_latest_primary() {
+fn part_d_recovery_waits_for_the_log_of_the_latest_primary() {
     let (mut backup, nonce) = crashed(R5, 5);
     backup.receive(R1, response(0, nonce, Some((log(7, 9), 9))));
     expect_recovering("recovery needs 3 responses, and has 1", &backup);
@@ -219,7 +219,7 @@ fn part_d_comes_back_with_the_log_of_the_latest_primary() {
 }
 
 #[test]
-fn part_d_answers_to_an_earlier_recovery_do_not_count() {
+fn part_d_recovery_responses_with_an_old_nonce_are_ignored() {
     let (mut backup, first) = crashed(R3, 3);
     let second = restart(&mut backup);
     expect_that(
@@ -255,7 +255,7 @@ fn part_d_answers_to_an_earlier_recovery_do_not_count() {
 }
 
 #[test]
-fn part_d_comes_back_into_no_view_before_its_own() {
+fn part_d_replica_never_recovers_into_an_earlier_view() {
     let mut backup = replica(R3, 3);
     backup.receive(R2, Message::StartViewChange { view: view(1) });
     let nonce = restart(&mut backup);
@@ -269,7 +269,7 @@ fn part_d_comes_back_into_no_view_before_its_own() {
 }
 
 #[test]
-fn part_d_view_that_a_recovering_replica_has_joined_begins() {
+fn part_d_recovery_with_a_later_view_starts_a_view_change() {
     let mut backup = replica(R2, 3);
     let sent = backup.receive(R3, Message::Recovery { nonce: 5, view: view(1) });
     let start_view_change = Message::StartViewChange { view: view(1) };

@@ -131,7 +131,7 @@ fn check_checkpoint_replaces_an_older_state() {
 }
 
 #[test]
-fn part_e_replica_far_behind_goes_on_from_the_checkpoint() {
+fn part_e_lagging_replica_catches_up_from_a_checkpoint() {
     let mut primary = primary_after(25);
     let log = state_after(&mut primary, 0);
     let mut backup = replica(R3, 3);

@@ -279,7 +279,7 @@ fn check_next_epoch_restarts_the_hand_over() {
 }
 
 #[test]
-fn part_f_new_group_is_told_until_a_quorum_has_started() {
+fn part_f_start_epoch_is_retransmitted_until_a_quorum_starts() {
     let mut primary = replica(R1, 3);
     primary.receive(CLIENTS, request_message(regroup(1, &[R2, R4, R5])));
     let sent = primary.receive(R2, Message::PrepareOk { view: view(0), op: 1 });

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 #[test]
-fn part_a_later_term_outweighs_a_longer_log() {
+fn part_a_log_positions_are_ordered_by_term_then_index() {
     expect(
         "the log whose last entry has the later term is more up-to-date (§5.4.1)",
         true,
@@ -63,7 +63,7 @@ fn expect_random_timeouts(whose: &str, election: Duration, waits: &BTreeSet<Dura
 /// For three minimum timeouts, collects the first election timeout of 20 members with different seeds, and
 /// then 20 successive timeouts of one member.
 #[test]
-fn part_a_members_wait_for_different_times() {
+fn part_a_election_timeouts_are_randomized() {
     for election in [ELECTION, Duration::from_millis(40), Duration::from_secs(2)] {
         let pace = Pace { election, heartbeat: election / 5, ..Pace::default() };
         let mut waits = BTreeSet::new();
@@ -186,7 +186,7 @@ fn check_election_starts_afresh() {
 /// A member's election timer fires. It starts a PreVote round, which changes neither its term nor its vote,
 /// and starts the election only with a majority of pre-votes.
 #[test]
-fn part_a_candidate_asks_whether_it_would_win_before_it_raises_its_term() {
+fn part_a_pre_vote_changes_neither_term_nor_vote() {
     let mut member = member(Voters(3));
     let sent = time_out(&mut member);
     let pre_vote = Message::RequestVote { term: 1, last: START, poll: Poll::Pre };
@@ -569,7 +569,7 @@ fn part_a_votes_of_an_earlier_election_do_not_count() {
 
 /// A leader, a pre-candidate and a follower each receive a reply from term 7, which is above their own.
 #[test]
-fn part_a_higher_term_in_an_answer_ends_the_lead() {
+fn part_a_higher_term_in_a_reply_makes_a_member_step_down() {
     let (mut leader, _) = elected(Voters(3), Pace::default());
 
     // Only the term of this rejection matters.
@@ -642,7 +642,7 @@ fn part_a_vote_needs_a_log_that_is_up_to_date() {
 /// A member whose log ends at `2.1` refuses a candidate with an outdated log, and then votes for one with a
 /// newer log.
 #[test]
-fn part_a_refused_candidate_keeps_nobody_from_standing() {
+fn part_a_only_a_granted_vote_restarts_the_election_timer() {
     let mut member = former_leader();
 
     // Part of the timeout passes, so that a restart of the timer is visible.

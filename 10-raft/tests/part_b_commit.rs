@@ -20,7 +20,7 @@ use simnet::{NodeId, Random, RandomSource, StateMachine};
 /// Shows the provided store that the members replicate. A `token` is 0 unless the key has a lease, which
 /// these tests do not use.
 #[test]
-fn part_b_service_is_given() {
+fn part_b_provided_store_implements_compare_and_set() {
     let mut store = Store::default();
     let cas = |expected, value: &str| {
         Command::new(Op::Cas { key: "k".to_string(), expected, value: value.to_string(), lease: None })
@@ -56,7 +56,7 @@ fn check_every_combination_of_values() {
 }
 
 #[test]
-fn part_b_majority_decides_how_far_the_log_is_safe() {
+fn part_b_highest_index_on_a_majority_counts_only_voters() {
     for (reached, safe) in
         [(vec![5], 5), (vec![5, 3], 3), (vec![5, 3, 4], 4), (vec![5, 0, 4, 4], 4), (vec![9, 1, 2, 3, 8], 3)]
     {
@@ -186,7 +186,7 @@ fn part_b_follower_commits_only_what_the_leader_has_confirmed() {
 
 /// A client contacts a follower before and after the follower's first heartbeat from node 2.
 #[test]
-fn part_b_clients_are_sent_to_the_leader() {
+fn part_b_follower_redirects_clients_to_the_leader() {
     let mut member = member(Voters(3));
     let sent = ask(&mut member, Tag(1), Ask::Open);
     expect(
@@ -207,7 +207,7 @@ fn part_b_clients_are_sent_to_the_leader() {
 /// A client's request is uncommitted at the leader of term 1 when an entry from the leader of term 4
 /// replaces it.
 #[test]
-fn part_b_deposed_leader_sends_its_clients_on() {
+fn part_b_deposed_leader_tells_waiting_clients_to_retry() {
     let mut leader = leader(raft::Pace::default());
     ask(&mut leader, Tag(7), Ask::Open);
 
@@ -225,7 +225,7 @@ fn part_b_deposed_leader_sends_its_clients_on() {
 /// A member has replicated a log that ends at `2.2`, and has timed out since. Three candidates' logs end at
 /// `last`.
 #[test]
-fn part_b_log_that_lacks_entries_gets_no_vote() {
+fn part_b_candidate_with_an_outdated_log_gets_no_vote() {
     let mut member = member(Voters(3));
     member.receive(NodeId(1), Append { term: 2, prev: START, entries: &[1, 2], commit: 0 }.into());
     time_out(&mut member);
@@ -248,7 +248,7 @@ fn part_b_log_that_lacks_entries_gets_no_vote() {
 /// A follower has just received an entry from its leader when node 2 asks for its vote with a higher term
 /// and a newer log.
 #[test]
-fn part_b_member_that_hears_the_leader_elects_no_other() {
+fn part_b_follower_with_a_recent_leader_ignores_request_vote() {
     let mut member = member(Voters(3));
     member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1], commit: 0 }.into());
     let sent = member.receive(NodeId(2), request_vote(Term(9), at(8, 8)));
@@ -354,7 +354,7 @@ fn check_discarded_response_is_not_recomputed() {
 /// The leader has committed 3 entries, of which the last is command 1 of session 2. The client then retries
 /// that command. Each request gets the next index, and commits when node 1 acknowledges it.
 #[test]
-fn part_b_command_that_comes_twice_is_carried_out_once() {
+fn part_b_duplicate_command_is_executed_once() {
     let mut leader = leader_with_a_write(Pace::default());
 
     ask(&mut leader, Tag(3), put(Serial { session: 2, number: 1 }, "color", "red"));

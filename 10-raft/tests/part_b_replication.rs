@@ -45,14 +45,14 @@ fn last_possible_match(terms: &[u64], base: u64, other: Position) -> Position {
 }
 
 #[test]
-fn part_b_log_names_its_last_entry() {
+fn part_b_provided_log_reports_its_last_position() {
     expect("`last` returns the last entry's term and index", at(3, 4), log(&[1, 1, 2, 3]).last());
     expect("an empty log ends at index 0 in term 0", START, log(&[]).last());
 }
 
 /// A member with an empty log wins an election, and sends one entry to nodes 1 and 2.
 #[test]
-fn part_b_new_leader_begins_with_an_entry_of_its_own() {
+fn part_b_new_leader_sends_a_no_op_entry() {
     let (_, sent) = elected(Voters(3), Pace::default());
     for follower in [1, 2] {
         expect(
@@ -65,7 +65,7 @@ fn part_b_new_leader_begins_with_an_entry_of_its_own() {
 
 /// Node 1, the leader of term 1, sends a follower entries that follow or overlap its log.
 #[test]
-fn part_b_entries_that_follow_the_log_are_taken() {
+fn part_b_follower_appends_entries_after_the_consistency_check() {
     let mut member = member(Voters(3));
     let sent = member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1, 1], commit: 0 }.into());
     expect(
@@ -244,7 +244,7 @@ fn check_follower_follows_its_model() {
 
 /// A follower has 3 uncommitted entries of term 1. The leader of term 3 has a different entry at index 2.
 #[test]
-fn part_b_entries_of_another_leader_are_replaced() {
+fn part_b_follower_replaces_conflicting_entries() {
     let mut member = member(Voters(3));
     member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1, 1, 1], commit: 0 }.into());
     let sent = member.receive(NodeId(2), Append { term: 3, prev: at(1, 1), entries: &[3], commit: 0 }.into());
@@ -265,7 +265,7 @@ fn part_b_entries_of_another_leader_are_replaced() {
 
 /// A follower has 3 entries when an earlier message with only the first of them arrives.
 #[test]
-fn part_b_late_message_removes_nothing() {
+fn part_b_delayed_append_entries_does_not_truncate_the_log() {
     let mut member = member(Voters(3));
     member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1, 1, 1], commit: 0 }.into());
 
@@ -284,7 +284,7 @@ fn part_b_late_message_removes_nothing() {
 
 /// A follower of node 1 in term 5 receives entries from node 2, the deposed leader of term 4.
 #[test]
-fn part_b_leader_of_the_past_is_told_the_term() {
+fn part_b_append_entries_from_an_earlier_term_is_rejected() {
     let mut member = member(Voters(3));
     member.receive(NodeId(1), Append { term: 5, prev: START, entries: &[5], commit: 0 }.into());
     let sent = member.receive(NodeId(2), Append { term: 4, prev: START, entries: &[4, 4], commit: 0 }.into());
@@ -320,7 +320,7 @@ fn check_every_possible_match() {
 }
 
 #[test]
-fn part_b_logs_that_differ_skip_a_term_at_a_time() {
+fn part_b_fast_backtracking_skips_a_term_at_a_time() {
     // After index 3, each log has 10 entries of a term that the other log lacks.
     let follower = log(&[[1; 3].as_slice(), &[2; 10]].concat());
     let leader = log(&[[1; 3].as_slice(), &[3; 10]].concat());
@@ -441,7 +441,7 @@ fn check_probe_starts_after_the_hint() {
 /// The new leader of term 3 has the log `[1, 1, 2]` and its no-op entry. Its followers reject its probes, and
 /// it uses their hints to choose the next probe.
 #[test]
-fn part_b_leader_goes_back_to_where_the_logs_fit() {
+fn part_b_leader_backtracks_until_the_logs_match() {
     let (mut leader, sent) = successor(Voters(3), &[1, 1, 2], Term(3));
     expect(
         "a new leader first probes with its no-op entry, after index 3",
@@ -523,7 +523,7 @@ fn check_acknowledgments_move_the_window() {
 /// Node 1 has acknowledged the no-op entry, so the leader pipelines further entries to it, up to the size of
 /// its window.
 #[test]
-fn part_b_entries_follow_each_other_without_waiting() {
+fn part_b_leader_pipelines_and_batches_entries() {
     let mut leader = leader(Pace::default());
 
     // Ten requests arrive. The test counts the AppendEntries that each of them causes.

@@ -58,7 +58,7 @@ fn check_every_change_survives_a_crash() {
 /// A member crashes and loses its unsynced writes after each change of its term or its vote. After each
 /// restart its election timer fires, because a member that has just started ignores candidates.
 #[test]
-fn part_c_vote_is_durable_before_it_leaves() {
+fn part_c_vote_is_durable_before_it_is_sent() {
     let mut member = pre_candidate(Voters(3));
     let sent = member.receive(NodeId(1), request_vote(Term(4), START));
     expect_durable("a vote is written and synced before it is sent", &sent);
@@ -134,7 +134,7 @@ fn part_c_entries_are_durable_before_they_are_acknowledged() {
 
 /// A member that would grant its vote restarts with all of its data, and is asked for the vote at once.
 #[test]
-fn part_c_restarted_member_keeps_quiet_as_if_it_had_heard_a_leader() {
+fn part_c_restarted_member_ignores_candidates_for_one_timeout() {
     let mut member = pre_candidate(Voters(3));
     member.crash_and_restart(DiskOutcome::Keep);
     let sent = member.receive(NodeId(1), request_vote(Term(4), START));
@@ -179,7 +179,7 @@ fn expect_log(rule: &str, Commit(commit): Commit, last: Position, member: &TestM
 
 /// A follower with an empty log needs entries that the leader has compacted, so it receives the snapshot.
 #[test]
-fn part_c_member_that_lags_gets_a_snapshot_in_parts() {
+fn part_c_lagging_member_gets_a_snapshot_in_chunks() {
     let mut leader = leader_with_a_write(Pace { keep: 1, part: 10, ..Pace::default() });
     expect_value("compaction keeps one committed entry", "log base at index", 2, status(&leader).snapshot);
 
@@ -364,7 +364,7 @@ fn check_snapshot_brings_its_configuration() {
 /// A follower has 5 entries of term 0 when it receives a snapshot whose last entry is `1.2`. It ends up with
 /// only the snapshot and the leader's entry 3.
 #[test]
-fn part_c_snapshot_takes_the_place_of_another_log() {
+fn part_c_snapshot_replaces_a_conflicting_log() {
     let mut leader = leader_with_a_write(Pace { keep: 1, part: 1_000, ..Pace::default() });
     let mut member = member(Voters(3));
     // These entries come from a partitioned leader, and no other member has them.

@@ -132,7 +132,7 @@ fn check_reads_need_a_majority_of_any_size() {
 /// A read arrives at the leader, which starts a heartbeat round. Node 1 first acknowledges the previous
 /// round, and then this one.
 #[test]
-fn part_d_read_waits_for_a_majority_that_still_follows() {
+fn part_d_read_index_waits_for_a_majority_to_confirm_the_leader() {
     let mut leader = leader(reading(Reading::Index));
     let sent = ask(&mut leader, Tag(1), get("color"));
     let started = round(&sent);
@@ -170,7 +170,7 @@ fn successor_with(config: Config, pace: Pace) -> TestMember {
 
 /// A majority confirms a new leader's round before it has the leader's no-op entry.
 #[test]
-fn part_d_new_leader_reads_nothing_before_its_first_entry_is_committed() {
+fn part_d_new_leader_serves_no_read_until_its_no_op_commits() {
     for mode in [Reading::Index, Reading::Lease] {
         let (mut leader, _) = elected(Voters(3), reading(mode));
         let started = round(&ask(&mut leader, Tag(1), get("color")));
@@ -234,7 +234,7 @@ fn check_lease_needs_a_confirmed_round() {
 /// A majority acknowledges a heartbeat round. A read arrives right afterward, or when the next heartbeat is
 /// due.
 #[test]
-fn part_d_lease_answers_at_once_until_it_ends() {
+fn part_d_lease_allows_immediate_reads_until_it_expires() {
     // The next heartbeat is due just after the longest safe lease.
     let pace = |mode| Pace { heartbeat: Duration::from_millis(137), ..reading(mode) };
     for (mode, expected) in [(Reading::Lease, vec![1]), (Reading::Index, vec![])] {
@@ -279,7 +279,7 @@ fn part_d_lease_holds_whatever_the_clocks_do_within_their_bounds() {
 /// A leader with a lease begins to transfer its leadership to node 1. A later read gets no immediate reply,
 /// although node 2 keeps acknowledging the heartbeats.
 #[test]
-fn part_d_lease_ends_when_the_leader_hands_over() {
+fn part_d_leadership_transfer_ends_the_lease() {
     let mut leader = leader(reading(Reading::Lease));
     let (_, beat) = leader.fire_next_timer().expect("a leader has a heartbeat timer");
     leader.receive(NodeId(1), Ack { term: 1, round: round(&beat), index: 1 }.into());
@@ -310,7 +310,7 @@ fn part_d_lease_ends_when_the_leader_hands_over() {
 /// A follower receives TimeoutNow from its leader, node 1. Another follower of that leader then receives the
 /// resulting request for its vote.
 #[test]
-fn part_d_member_that_is_told_to_lead_does_not_wait() {
+fn part_d_timeout_now_starts_an_election_without_pre_vote() {
     let mut member = member(Voters(3));
     member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1], commit: 0 }.into());
     let sent = member.receive(NodeId(1), Message::TimeoutNow { term: 1 });
@@ -426,7 +426,7 @@ fn check_learner_answers_a_candidate() {
 /// The leader adds node 5 as a learner at index 2, and promotes it at index 3. The acknowledgments of node 5
 /// count only for the second entry.
 #[test]
-fn part_d_learner_gets_a_vote_when_it_has_the_log() {
+fn part_d_learner_is_promoted_only_after_it_has_caught_up() {
     let mut leader = leader(Pace::default());
     change(&mut leader, Tag(1), Change::Learn(NodeId(5)));
 
@@ -512,7 +512,7 @@ fn check_each_change_affects_only_its_node() {
 
 /// The leader gets changes that are invalid or have no effect. It knows the addresses of the nodes 0 to 8.
 #[test]
-fn part_d_impossible_changes_are_refused() {
+fn part_d_invalid_membership_changes_are_refused() {
     let mut leader = leader(Pace::default());
     for (wanted, refusal) in
         [(Change::Learn(NodeId(9)), Refusal::Unknown), (Change::Promote(NodeId(5)), Refusal::NoLearner)]
@@ -580,7 +580,7 @@ fn part_d_impossible_changes_are_refused() {
 /// The leader removes itself at index 2. The new voters are nodes 1 and 2, so both must acknowledge that
 /// entry.
 #[test]
-fn part_d_leader_that_is_removed_goes_when_that_is_committed() {
+fn part_d_removed_leader_steps_down_once_the_change_commits() {
     let mut leader = leader(Pace::default());
     let started = round(&ask(&mut leader, Tag(1), Ask::Change(Change::Remove(NodeId(0)))));
 

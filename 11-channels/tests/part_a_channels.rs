@@ -48,7 +48,7 @@ fn part_a_message_is_text_in_traces_and_bytes_on_the_wire() {
 }
 
 #[test]
-fn part_a_registry_has_the_receivers_of_a_nodes_latest_life() {
+fn part_a_registry_keeps_only_a_nodes_latest_incarnation() {
     let mut registry = Registry::default();
     open(&mut registry, end(2, 5));
     open(&mut registry, end(1, 6));
@@ -119,7 +119,7 @@ fn chosen(spread: Spread, rooms: &[(End, u32)], messages: usize) -> Vec<u32> {
 }
 
 #[test]
-fn part_a_receivers_take_turns() {
+fn part_a_round_robin_rotates_and_skips_full_receivers() {
     let rooms = [(end(1, 1), 9), (end(2, 1), 2), (end(3, 1), 9)];
     expect_value(
         "round robin rotates through the receivers that have free space (here: 9, 2 and 9 messages)",
@@ -147,7 +147,7 @@ fn part_a_receivers_take_turns() {
 }
 
 #[test]
-fn part_a_least_loaded_receiver_is_next() {
+fn part_a_least_loaded_picks_the_receiver_with_most_free_space() {
     let rooms = [(end(1, 1), 1), (end(2, 1), 4), (end(3, 1), 2)];
     expect_value(
         "the receiver with the most free space is chosen, with ties in round-robin order (here: 1, 4 and 2 messages)",
@@ -158,7 +158,7 @@ fn part_a_least_loaded_receiver_is_next() {
 }
 
 #[test]
-fn part_a_registry_is_corrected_after_a_false_alarm() {
+fn part_a_registry_is_reconciled_after_a_false_eviction() {
     let mut node = TestNode::receiving(3);
     node.call(Call::OpenReceiver { receiver: 8, channel: "jobs".to_string(), capacity: 3 });
     expect("a node's second receiver is registered too", vec![Event::Open(8)], node.events());

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 #[test]
-fn part_b_copy_gets_the_same_answer_and_changes_nothing() {
+fn part_b_duplicate_attempt_gets_the_same_answer_without_effect() {
     let mut node = TestNode::receiving(2);
     expect("a new attempt is buffered", receipt(Answer::Taken, 1), node.deliver(5, 1, 1, "a"));
     expect(
@@ -110,7 +110,7 @@ fn part_b_message_is_delivered_when_its_user_has_taken_it() {
 }
 
 #[test]
-fn part_b_answers_that_nobody_waits_for_are_forgotten() {
+fn part_b_watermark_bounds_the_stored_answers() {
     let mut link = Incoming::default();
     for attempt in 1..=1_000 {
         // The sender still needs answers to its last 10 attempts.
@@ -144,7 +144,7 @@ fn part_b_answers_that_nobody_waits_for_are_forgotten() {
 }
 
 #[test]
-fn part_b_each_life_of_a_sender_begins_anew() {
+fn part_b_new_sender_incarnation_resets_the_link() {
     let mut link = Incoming::default();
     link.admit(5, 1, 1);
     link.answer(5, 1, Answer::Taken);
@@ -161,7 +161,7 @@ fn part_b_each_life_of_a_sender_begins_anew() {
 }
 
 #[test]
-fn part_b_message_for_an_earlier_life_is_not_taken() {
+fn part_b_attempt_for_an_earlier_incarnation_gets_forgotten() {
     let mut node = TestNode::receiving(2);
     node.life -= 1;
     expect(
@@ -218,7 +218,7 @@ fn texts(sent: &[Message]) -> BTreeSet<String> {
 }
 
 #[test]
-fn part_b_messages_follow_each_other_without_waiting() {
+fn part_b_sender_pipelines_messages_up_to_its_credit() {
     let (mut node, _) = sending(Guarantee::AtMostOnce);
     for tag in 1..=5 {
         node.call(send(1, tag));
@@ -340,7 +340,7 @@ fn part_b_message_is_sent_again_until_it_is_answered() {
 }
 
 #[test]
-fn part_b_silent_receiver_is_given_up_and_evicted() {
+fn part_b_silent_receiver_is_suspected_and_evicted() {
     let (mut node, _) = sending(Guarantee::AtMostOnce);
     node.call(send(1, 1));
     node.wait(Duration::from_millis(1_500));

@@ -132,7 +132,7 @@ fn part_b_messages_reach_receivers_on_the_leader_on_followers_and_on_the_sender(
 }
 
 #[test]
-fn part_b_full_buffer_refuses_and_says_when_there_is_room() {
+fn part_b_full_buffer_refuses_and_later_sends_a_window_update() {
     // Attempts 1, 2 and 3 arrive at a buffer for 2 messages.
     let mut node = TestNode::receiving(2);
     expect(
@@ -187,7 +187,7 @@ fn part_b_full_buffer_refuses_and_says_when_there_is_room() {
 }
 
 #[test]
-fn part_b_buffer_is_also_full_with_many_bytes() {
+fn part_b_receive_buffer_is_also_limited_in_bytes() {
     // The buffer has space for 1,000 messages, but by default only for 16 MiB. Each attempt is its own watermark,
     // because all earlier ones have been answered.
     let mut node = TestNode::receiving(1_000);
@@ -217,7 +217,7 @@ fn part_b_buffer_is_also_full_with_many_bytes() {
 }
 
 #[test]
-fn part_b_sender_and_receiver_hold_as_many_messages_as_both_have_room_for() {
+fn part_b_backpressure_limits_messages_to_both_buffer_sizes() {
     // A node sends 6 messages to its own receiver, whose buffer holds 3 and whose user takes none.
     let mut node = TestNode::receiving(3);
     node.call(sender(SENDER, SENDER_CAPACITY, Guarantee::AtMostOnce));
@@ -245,7 +245,7 @@ fn part_b_sender_and_receiver_hold_as_many_messages_as_both_have_room_for() {
 }
 
 #[test]
-fn part_b_node_that_closes_everything_is_sent_nothing_more() {
+fn part_b_leaving_node_is_deregistered_and_refuses_messages() {
     // A node sends one message to its own receiver, and then leaves while that message is still buffered.
     let mut node = TestNode::receiving(3);
     node.call(sender(SENDER, SENDER_CAPACITY, Guarantee::AtMostOnce));

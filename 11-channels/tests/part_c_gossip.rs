@@ -29,7 +29,7 @@ fn announced(sent: &[Message], number: u64) -> usize {
 }
 
 #[test]
-fn part_c_broadcast_is_heard_once() {
+fn part_c_broadcast_is_delivered_once_despite_duplicates() {
     let mut node = TestNode::new();
     // The broadcasts arrive out of order, and each arrives twice.
     for number in [1, 0, 1, 2, 0, 2] {
@@ -79,7 +79,7 @@ fn part_c_node_asks_only_for_broadcasts_that_it_does_not_know() {
 }
 
 #[test]
-fn part_c_node_tells_of_a_broadcast_for_a_few_rounds() {
+fn part_c_node_announces_a_broadcast_for_the_configured_rounds() {
     let mut node = TestNode::new();
     node.call(Call::Broadcast { channel: "news".to_string(), body: "hello".into() });
     node.wait(Duration::from_secs(10));

@@ -36,7 +36,7 @@ fn claim_again(
 }
 
 #[test]
-fn part_d_first_receiver_to_claim_a_message_has_it() {
+fn part_d_only_the_first_claim_for_a_message_is_granted() {
     let mut registry = Registry::default();
     expect_value(
         "the first claim for a message is granted",
@@ -189,7 +189,7 @@ fn part_d_receiver_whose_user_takes_its_time_stays() {
 }
 
 #[test]
-fn part_d_message_that_another_has_claimed_is_not_handed_over() {
+fn part_d_exactly_once_delivery_needs_a_granted_claim() {
     let mut node = TestNode::receiving(1);
     let id = Id { node: OTHER, life: 5, number: 1 };
     node.change(Command::Claim(vec![Claim { id, settled: 1, by: end(1), attempt: 1 }]));
@@ -225,7 +225,7 @@ fn part_d_message_that_another_has_claimed_is_not_handed_over() {
 }
 
 #[test]
-fn part_d_sender_that_closes_brings_its_last_messages() {
+fn part_d_closed_sender_still_delivers_its_buffered_messages() {
     let mut node = TestNode::new();
     node.call(sender(1, 9, Guarantee::AtMostOnce));
     node.call(send(1, 1));

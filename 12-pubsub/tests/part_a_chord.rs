@@ -36,7 +36,7 @@ fn distance(from: u64, to: u64) -> u64 {
 }
 
 #[test]
-fn part_a_intervals_pass_zero() {
+fn part_a_ring_intervals_wrap_around_zero() {
     for after in IDS {
         for before in IDS.into_iter().filter(|before| *before != after) {
             for id in IDS {
@@ -52,7 +52,7 @@ fn part_a_intervals_pass_zero() {
 }
 
 #[test]
-fn part_a_alone_everything_lies_between() {
+fn part_a_interval_with_equal_ends_spans_the_whole_ring() {
     for me in IDS {
         for id in IDS {
             let got = Id::new(id).is_between(Id::new(me), Id::new(me));
@@ -87,7 +87,7 @@ fn part_a_key_equal_to_an_id_belongs_to_that_node() {
 }
 
 #[test]
-fn part_a_earlier_life_of_a_node_is_outside_the_ring() {
+fn part_a_member_answers_only_for_its_current_incarnation() {
     let me = Contact { life: 2, ..at(5) };
     let (mut member, _) =
         Solo::start(NodeId(5), move || Node::settled(me, at(4), contacts(&[6, 7, 8]), settings(3)));
@@ -176,7 +176,7 @@ fn look_up(client: &mut Solo<Node>, request: Message) -> Vec<Sent<Message>> {
 }
 
 #[test]
-fn part_a_search_outside_the_ring_begins_at_the_founders() {
+fn part_a_client_lookup_starts_at_the_initial_members() {
     let key = Id::new(750);
     for request in [Message::Get(key), Message::Put(Item { key, ..item(1) })] {
         let sent = member_n5().receive(APPLICATION, request.clone());
@@ -195,7 +195,7 @@ fn part_a_search_outside_the_ring_begins_at_the_founders() {
 }
 
 #[test]
-fn part_a_each_keeper_is_asked_for_the_records() {
+fn part_a_get_and_put_go_to_every_replica() {
     let key = record(1).key;
     let rule = "a Get fetches from every replica, because the owner may have no copy yet";
     expect_receivers(rule, "Fetch", &[6, 7, 8], &look_up(&mut client(), Message::Get(key)));
@@ -240,7 +240,7 @@ fn part_a_each_keeper_is_asked_for_the_records() {
 }
 
 #[test]
-fn part_a_newest_record_among_the_keepers_is_found() {
+fn part_a_get_returns_the_newest_record_among_the_replicas() {
     let old = Item { lives: Duration::from_secs(7_200), ..record(1) };
     let ending = Item { value: "before the renewal".to_string(), lives: Duration::from_secs(1), ..record(2) };
     let new = record(2);
@@ -281,7 +281,7 @@ fn part_a_newest_record_among_the_keepers_is_found() {
 }
 
 #[test]
-fn part_a_record_is_stored_when_all_keepers_have_it() {
+fn part_a_put_succeeds_only_when_all_replicas_have_the_record() {
     let outputs = |request, answers: &[Answer]| {
         let mut client = client();
         let sent = look_up(&mut client, request);
@@ -388,7 +388,7 @@ fn running(number: u32) -> Contact {
 }
 
 #[test]
-fn part_a_founder_begins_the_ring_when_all_are_there() {
+fn part_a_ring_is_created_once_all_initial_members_reply() {
     let (mut node, asked) = start_n5(&[5, 6, 7, 8], settings(3));
     let mut answer = |founder| reply_as(&mut node, &asked, running(founder), Answer::Outside);
     for founder in [6, 7] {
@@ -430,7 +430,7 @@ fn part_a_founder_begins_the_ring_when_all_are_there() {
 }
 
 #[test]
-fn part_a_founder_takes_its_place_once() {
+fn part_a_initial_member_ignores_a_late_or_stale_begin() {
     let begin = |node: &mut Solo<Node>, me: Contact, others: &[u32]| {
         node.receive(NodeId(7), Message::Begin([contacts(others), vec![me]].concat()));
     };
@@ -466,7 +466,7 @@ fn joining_node(settings: Settings) -> (Solo<Node>, Vec<Sent<Message>>) {
 }
 
 #[test]
-fn part_a_newcomer_copies_the_whole_list() {
+fn part_a_joining_node_copies_the_whole_successor_list() {
     let (mut node, sent) = joining_node(settings(3));
     let sent = reply(&mut node, &sent, 1, route_reply(&[4], &[]));
     reply(&mut node, &sent, 4, route_reply(&[], &[6, 7, 8]));
@@ -479,7 +479,7 @@ fn part_a_newcomer_copies_the_whole_list() {
 }
 
 #[test]
-fn part_a_newcomer_does_not_join_with_a_short_list() {
+fn part_a_node_does_not_join_through_a_route_with_a_gap() {
     let after = |with| {
         let (mut node, sent) = joining_node(settings(3));
         let sent = reply(&mut node, &sent, 1, route_reply(&[4], &[6, 7]));
@@ -498,7 +498,7 @@ fn part_a_newcomer_does_not_join_with_a_short_list() {
 }
 
 #[test]
-fn part_a_restarted_node_does_not_follow_its_earlier_life() {
+fn part_a_restarted_node_drops_its_earlier_incarnation() {
     let after = |keepers: &[u32]| {
         let (mut node, sent) = joining_node(settings(3));
         reply(&mut node, &sent, 1, route_reply(&[], keepers));
@@ -657,7 +657,7 @@ fn part_a_dead_predecessor_is_replaced() {
 }
 
 #[test]
-fn part_a_lookups_step_past_dead_fingers() {
+fn part_a_lookup_tries_the_next_closest_node_after_a_failure() {
     let mut node = member_n5();
     let mut sent = node.receive(APPLICATION, Message::Get(Id::new(2_000)));
     for expected in [8, 7, 6] {
@@ -820,7 +820,7 @@ fn records(keys: impl IntoIterator<Item = u64>) -> Vec<Item> {
 }
 
 #[test]
-fn part_a_newest_record_of_a_node_is_kept() {
+fn part_a_replica_keeps_the_highest_version_of_a_record() {
     let copy = |version, seconds| Item {
         version,
         value: format!("version {version}"),
@@ -875,7 +875,7 @@ fn part_a_newest_record_of_a_node_is_kept() {
 }
 
 #[test]
-fn part_a_copy_lives_no_longer_than_its_record() {
+fn part_a_record_is_copied_with_its_remaining_ttl() {
     let mut replica = member_n5();
     keep(&mut replica, vec![item(1)]);
     let at = |seconds| replica.process().records().of(item(1).key, Time::ZERO + Duration::from_secs(seconds));
@@ -908,7 +908,7 @@ fn part_a_records_expire_by_the_monotonic_clock() {
 }
 
 #[test]
-fn part_a_heir_of_a_dead_node_gives_copies_once() {
+fn part_a_records_of_a_crashed_predecessor_are_replicated_once() {
     let mut node = member_n5();
     keep(&mut node, records([250, 350]));
     let sent = node.receive(NodeId(3), Message::Notify { me: at(3) });
@@ -1044,7 +1044,7 @@ fn part_a_records_survive_crashes_of_all_but_one_keeper() {
 }
 
 #[test]
-fn part_a_mean_way_among_1000_nodes_is_5_5_hops_or_less() {
+fn part_a_lookup_among_1000_nodes_averages_at_most_5_5_hops() {
     const NODES: u32 = 1_000;
     let settings = Settings { period: Duration::from_secs(1), ..Settings::default() };
     let mut sim = Sim::new(1, &pubsub::chord::hops::ring(NODES, settings)).with_event_limit(20 * MAX_EVENTS);

@@ -125,7 +125,7 @@ fn part_b_directory_has_the_latest_record_of_each_node() {
 }
 
 #[test]
-fn part_b_offer_must_be_at_least_the_request() {
+fn part_b_offered_qos_must_satisfy_the_requested_qos() {
     use Policy::{Deadline, History, Lease, Reliability as Unreliable};
     let asks = OFFER.as_it_is();
     expect_match("both have the same QoS", None, OFFER, asks);
@@ -184,7 +184,7 @@ fn part_b_offer_must_be_at_least_the_request() {
 }
 
 #[test]
-fn part_b_both_share_a_topic_or_neither() {
+fn part_b_ownership_policies_must_be_equal() {
     for offered in [Ownership::Shared, Ownership::Exclusive] {
         for requested in [Ownership::Shared, Ownership::Exclusive] {
             let request = Request { ownership: requested, ..OFFER.as_it_is() };
@@ -248,7 +248,7 @@ fn part_b_log_links_its_samples_and_evicts_the_oldest() {
 }
 
 #[test]
-fn part_b_newcomer_gets_as_many_earlier_samples_as_it_wants() {
+fn part_b_new_reader_gets_its_requested_history_depth() {
     let new_reader = |history| answer(None, &Request { history, ..OFFER.as_it_is() });
     expect_as(
         "a new reader that requests 2 samples gets the latest 2 of samples 1 to 5",
@@ -290,7 +290,7 @@ fn part_b_newcomer_gets_as_many_earlier_samples_as_it_wants() {
 }
 
 #[test]
-fn part_b_reader_of_an_earlier_life_is_a_newcomer() {
+fn part_b_reader_of_an_earlier_session_is_welcomed_as_new() {
     let gets = |session| {
         let history = log().history(PUBLISHER, Some(Place { session, next: 5 }), &OFFER.as_it_is());
         (history.welcome, history.samples.iter().map(|sample| sample.number).collect())
@@ -320,7 +320,7 @@ fn part_b_reader_of_an_earlier_life_is_a_newcomer() {
 }
 
 #[test]
-fn part_b_reader_gets_what_it_lacks() {
+fn part_b_reader_continues_at_its_position_in_the_log() {
     let reader = |next, reliability| {
         answer(Some(Place { session: 1, next }), &Request { reliability, ..OFFER.as_it_is() })
     };
@@ -370,7 +370,7 @@ fn part_b_reader_gets_what_it_lacks() {
 }
 
 #[test]
-fn part_b_sample_is_taken_once_and_in_order() {
+fn part_b_reliable_reader_delivers_once_and_in_order() {
     let mut incoming = welcomed(false);
     expect_labeled("a reader starts at the first sample of its welcome", "next", 4, incoming.next);
     expect("a reader at sample 4 accepts sample 4", Taken::New, incoming.take(&sample(4, 3)));
@@ -408,7 +408,7 @@ fn part_b_sample_is_taken_once_and_in_order() {
 }
 
 #[test]
-fn part_b_best_effort_goes_on_without_lost_samples() {
+fn part_b_best_effort_reader_skips_lost_samples() {
     let mut incoming = welcomed(true);
     expect(
         "a best-effort reader at sample 4 accepts sample 6, although 4 and 5 are missing",
@@ -481,7 +481,7 @@ fn expect_times(rule: &str, sample_at: Option<u64>, alive_at: u64, reader: &Read
 }
 
 #[test]
-fn part_b_answer_tells_all_about_earlier_samples() {
+fn part_b_reply_accounts_for_samples_up_to_its_first_gap() {
     let mut reader = Reader::new(true, false);
     let everything = OFFER.as_it_is();
     let welcome = log().history(PUBLISHER, None, &Request { history: 1, ..everything });
@@ -560,7 +560,7 @@ fn part_b_answer_tells_all_about_earlier_samples() {
 }
 
 #[test]
-fn part_b_repeated_welcome_is_not_authoritative() {
+fn part_b_repeated_welcome_counts_nothing_as_missed_or_shadowed() {
     let mut reader = reader_at_4(false);
     let brought = reader.history(LIGHT.welcome(9..9), at_ms(10));
     let rule = "a repeated welcome that starts at sample 9 does not show what happened to 4 to 8";
@@ -626,7 +626,7 @@ fn part_b_live_sample_reports_the_ranges_before_it() {
 }
 
 #[test]
-fn part_b_reader_follows_the_latest_life_of_a_publisher() {
+fn part_b_reader_follows_the_latest_session_of_a_publisher() {
     let mut reader = Reader::new(true, false);
     let mut answer = |session, welcome| {
         let history = log().history(PUBLISHER, None, &Request { history: 1, ..OFFER.as_it_is() });
@@ -711,7 +711,7 @@ fn check_restart_with_another_offer() {
 }
 
 #[test]
-fn part_b_copy_is_no_sign_of_life() {
+fn part_b_duplicate_sample_renews_neither_deadline_nor_lease() {
     let mut reader = Reader::new(true, false);
     reader.publishers.insert(PUBLISHER, welcomed(false));
     let mut receive = |number, at| {
@@ -752,7 +752,7 @@ fn start_publisher(mut storage: Contents) -> (Option<u64>, Vec<EffectOf<Node>>) 
 }
 
 #[test]
-fn part_b_each_life_of_a_publisher_has_a_higher_session() {
+fn part_b_publisher_session_increases_on_every_restart() {
     let mut publisher = Harness::start(roles(), 0);
     for session in 1..=3 {
         publisher.solo.take_outputs();
@@ -791,7 +791,7 @@ fn part_b_each_life_of_a_publisher_has_a_higher_session() {
 }
 
 #[test]
-fn part_b_subscriber_hears_its_own_topic_and_reports_a_refusal_once() {
+fn part_b_subscriber_ignores_other_topics_and_repeated_refusals() {
     let mut subscriber = Harness::start(Roles { publishers: 2, topics: 2, ..roles() }, 3);
     subscriber.solo.take_outputs();
     subscriber.receive_welcome(0, Epoch::PUBLISHER, 0);
@@ -922,7 +922,7 @@ fn part_b_subscription_gets_one_reply_for_each_log_of_its_topic() {
 }
 
 #[test]
-fn part_b_sample_goes_to_the_readers_that_fit() {
+fn part_b_sample_goes_only_to_compatible_readers_of_its_topic() {
     let roles = Roles { subscribers: 3, demanding: 1, topics: 2, ..roles() };
     let mut publisher = Harness::start(roles.clone(), 0);
     for position in 0..3 {
@@ -966,7 +966,7 @@ fn part_b_sample_goes_to_the_readers_that_fit() {
 }
 
 #[test]
-fn part_b_publisher_is_asked_while_it_has_a_record_or_speaks() {
+fn part_b_live_publisher_stays_subscribed_without_its_record() {
     let mut subscriber = Harness::start(Roles { publishers: 2, ..roles() }, 2);
     expect_sent(
         "a subscriber subscribes to each new shared publisher",
@@ -1056,7 +1056,7 @@ fn part_b_directory_reply_affects_only_its_own_topic() {
 }
 
 #[test]
-fn part_b_question_names_the_first_missing_sample() {
+fn part_b_renewal_carries_the_position_of_the_reader() {
     let mut subscriber = Harness::start(roles(), 1);
     let [first, second] = [7, 8].map(|publisher| Stream::shared(publisher, "humidity"));
     finds(&mut subscriber, &[first, second]);

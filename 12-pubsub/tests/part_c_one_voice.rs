@@ -98,7 +98,7 @@ fn part_c_stronger_publisher_takes_over_with_its_first_sample() {
 }
 
 #[test]
-fn part_c_equals_are_settled_alike_everywhere() {
+fn part_c_strength_ties_go_to_the_lowest_node_id() {
     for order in [[1, 2, 3], [3, 2, 1], [2, 3, 1]] {
         let mut reader = ExclusiveTopic::new(&order.map(|node| (node, 5)));
         for node in order.iter() {
@@ -168,7 +168,7 @@ fn part_c_each_topic_has_its_own_owner() {
 }
 
 #[test]
-fn part_c_silent_owner_loses_the_topic_and_returns_with_its_next_sample() {
+fn part_c_owner_loses_topic_at_its_deadline_and_reclaims_it() {
     let mut reader = ExclusiveTopic::new(&[(1, 9), (2, 5)]);
     reader.delivers_sample(1, 0);
     expect_bool(
@@ -207,7 +207,7 @@ fn part_c_silent_owner_loses_the_topic_and_returns_with_its_next_sample() {
 }
 
 #[test]
-fn part_c_publisher_without_a_sign_of_life_is_gone() {
+fn part_c_publisher_is_eligible_only_until_its_lease_expires() {
     let mut reader = ExclusiveTopic::new(&[(1, 9)]);
     reader.delivers_sample(1, 0);
     let incoming =
@@ -236,7 +236,7 @@ fn part_c_publisher_without_a_sign_of_life_is_gone() {
 }
 
 #[test]
-fn part_c_dead_publisher_holds_up_the_next_one_for_one_turn() {
+fn part_c_next_publisher_is_contacted_after_a_reply_or_timeout() {
     let mut subscriber = Harness::start(roles(), 3);
     expect_sent(
         "a reader subscribes to the strongest exclusive publisher first",
@@ -333,7 +333,7 @@ fn part_c_queue_yields_the_strongest_publisher_of_each_topic_first() {
 }
 
 #[test]
-fn part_c_renewal_cuts_no_turn_short() {
+fn part_c_renewal_does_not_end_a_publishers_turn_early() {
     let mut subscriber = Harness::start(roles(), 3);
     expect_sent("the first turn starts immediately", "Subscribe", &[0], &subscriber.finds_publishers(&[0]));
     expect_sent(

@@ -113,7 +113,7 @@ fn part_d_each_leader_has_a_higher_epoch() {
 }
 
 #[test]
-fn part_d_restarted_referee_uses_no_epoch_twice() {
+fn part_d_restarted_lease_service_never_reuses_an_epoch() {
     let mut referee = Referee::new(ms(100));
     referee.ask(1, NodeId(1), None, Time::ZERO);
     let mut restarted = Referee::new(ms(100));
@@ -343,7 +343,7 @@ fn part_d_subscriber_knows_the_latest_leader_of_each_group() {
 }
 
 #[test]
-fn part_d_subscriber_tells_the_next_leader_its_place() {
+fn part_d_subscriber_sends_its_position_to_a_new_leader() {
     let mut subscriber = Harness::start(roles(), 3);
     let [first, second] = [10, 11].map(|publisher| Stream::shared(publisher, "humidity"));
     from_leader(&mut subscriber, first.welcome(1..2));
@@ -363,7 +363,7 @@ fn part_d_subscriber_tells_the_next_leader_its_place() {
 }
 
 #[test]
-fn part_d_waiting_subscribers_are_welcomed_if_they_fit() {
+fn part_d_leader_welcomes_waiting_subscribers_if_compatible() {
     let mut leader = leader();
     from_publisher(&mut leader, WIND.welcome(1..2));
     for (reader, wants) in [(22, LIGHT.wants(4)), (23, LIGHT.wants(0)), (30, Wants::All)] {
@@ -386,7 +386,7 @@ fn part_d_waiting_subscribers_are_welcomed_if_they_fit() {
 }
 
 #[test]
-fn part_d_leader_serves_a_topic_while_somebody_wants_it() {
+fn part_d_leader_drops_a_topic_when_its_subscribers_expire() {
     let mut leader = leader();
     for stream in [LIGHT, WIND] {
         finds(&mut leader, &[stream]);
@@ -426,7 +426,7 @@ fn part_d_leader_serves_a_topic_while_somebody_wants_it() {
 }
 
 #[test]
-fn part_d_leader_steps_down_when_it_hears_a_later_one() {
+fn part_d_leader_steps_down_when_it_sees_a_later_epoch() {
     let welcome = |by| Message::History { by, history: LIGHT.welcome(1..1) };
     for message in [welcome(epoch(2)), LIGHT.sample(epoch(2), 1), replica(2, 20, LIGHT.wants(1))] {
         let mut node = leader();
@@ -481,7 +481,7 @@ fn expect_stepped_down(cause: &str, node: &mut Harness) {
 }
 
 #[test]
-fn part_d_deposed_leader_discards_its_duties() {
+fn part_d_deposed_leader_discards_its_queued_publishers() {
     let mut node = leader_with_a_queue();
     node.receive_lease(2, epoch(2));
     expect_stepped_down("lease decision", &mut node);
@@ -500,7 +500,7 @@ fn part_d_deposed_leader_discards_its_duties() {
 }
 
 #[test]
-fn part_d_backup_asks_for_what_it_lacks() {
+fn part_d_backup_subscribes_to_the_leader_from_its_positions() {
     let mut backup = Harness::start(roles(), 2);
     expect_sent(
         "a backup that knows no leader subscribes nowhere",
@@ -566,7 +566,7 @@ fn part_d_backup_sends_nothing_to_subscribers() {
 }
 
 #[test]
-fn part_d_new_leader_asks_publishers_where_its_replica_ends() {
+fn part_d_new_leader_resumes_from_its_replicated_position() {
     let mut backup = Harness::start(roles(), 2);
     let [strong, weak] = [(12, 9), (13, 5)].map(|(node, strength)| Stream::exclusive(node, "rain", strength));
     for (subscriber, stream, next) in [(20, LIGHT, 2), (21, strong, 3), (22, weak, 1)] {
@@ -688,7 +688,7 @@ fn part_d_leader_replicates_every_subscription() {
 }
 
 #[test]
-fn part_d_broker_log_tells_lost_samples_from_shadowed_ones() {
+fn part_d_broker_log_distinguishes_lost_and_shadowed_samples() {
     let mut leader = leader();
     let expect_reply = |rule: &str, reply: &str, node: &mut Harness, next| {
         let sent = subscribe(node, 20, LIGHT.wants(1), &[LIGHT.place(next)]);

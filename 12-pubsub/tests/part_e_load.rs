@@ -67,7 +67,7 @@ fn part_e_topics_are_spread_over_the_groups() {
 }
 
 #[test]
-fn part_e_another_group_takes_as_few_topics_as_possible() {
+fn part_e_adding_a_group_moves_topics_only_to_that_group() {
     for active in 1..8 {
         let moved =
             topics().into_iter().filter(|topic| group_of(topic, active) != group_of(topic, active + 1));
@@ -201,7 +201,7 @@ fn active(node: &Harness) -> u32 {
 }
 
 #[test]
-fn part_e_load_is_the_samples_a_second_since_the_last_record() {
+fn part_e_record_reports_the_load_since_the_previous_record() {
     let record = |load| format!("Put brokers: node 5, session 1, lease_ms 300, {:?}", leader(2, load, 1));
     let mut broker = Harness::start(roles(), SECOND);
     let sent = broker.receive_lease(SECOND, Epoch { epoch: 1, group: 2 });
@@ -340,7 +340,7 @@ fn part_e_backup_knows_the_number_of_groups_from_the_latest_leader() {
 }
 
 #[test]
-fn part_e_latest_leader_of_the_first_group_says_how_many_there_are() {
+fn part_e_only_the_current_leader_of_group_1_can_move_topics() {
     let (mut subscriber, _) = migrating_subscriber();
     let mut sent_after = |active| {
         let [before, after] = [100, 101].map(|deposed| (deposed, 1, leader(1, 0, 2)));
@@ -377,7 +377,7 @@ fn part_e_latest_leader_of_the_first_group_says_how_many_there_are() {
 }
 
 #[test]
-fn part_e_move_ends_with_the_answer_of_the_new_leader() {
+fn part_e_migration_ends_with_a_reply_from_the_new_leader() {
     let (mut subscriber, publisher) = migrating_subscriber();
     subscriber.finds_leaders(&[(FIRST, 1, leader(1, 0, 2)), (SECOND, 1, leader(2, 0, 1))]);
     let mut sent_after = |from, group| {

@@ -222,7 +222,7 @@ fn part_d_watched_keys_are_validated() {
 /// Another transaction overwrites what `c1` has read, but `c1` comes first in the serial order, so it must
 /// not retry.
 #[test]
-fn part_d_harmless_writes_cause_no_retry() {
+fn part_d_write_after_the_commit_timestamp_causes_no_retry() {
     let mut store = Store::new(Isolation::Serializable);
     store.case = "c2 writes x and z after c1 has obtained its commit timestamp".to_string();
     let first = store.begin(reading("x z").appending("y"));

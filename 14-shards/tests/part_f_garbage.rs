@@ -420,7 +420,7 @@ fn part_f_fenced_transaction_retries() {
 /// `c1` has committed, but the responses with its decision are delayed until a collector has discarded that
 /// decision. A retransmission of its proposal gets `Forgotten`.
 #[test]
-fn part_f_forgotten_is_not_aborted() {
+fn part_f_discarded_decision_is_reported_as_unknown() {
     let mut store = Store::new(Isolation::Serializable);
     let writer = store.begin(appending("x y"));
     store.hold(|packet| packet.proposes_commit() && matches!(packet.response, Some(Response::Decided(_))));

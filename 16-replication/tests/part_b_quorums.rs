@@ -244,7 +244,7 @@ fn part_b_replies_to_earlier_operations_are_ignored() {
 /// Before each reply, all of a client's messages are lost 4 times, and `tick` is called after each loss. The
 /// operation must complete with one reply from each replica of a quorum, and a write must keep its tag.
 #[test]
-fn part_b_tick_repairs_any_loss() {
+fn part_b_retransmission_completes_operations_despite_loss() {
     for store in [
         Store::Quorum { replicas: 1, read_quorum: 1, write_quorum: 1 },
         Store::Quorum { replicas: 3, read_quorum: 2, write_quorum: 2 },

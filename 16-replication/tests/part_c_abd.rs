@@ -223,7 +223,7 @@ fn part_c_each_phase_counts_its_own_replies_once() {
 /// each loss. The operation must complete with one reply per phase from each replica of a majority, and a
 /// write must keep its tag.
 #[test]
-fn part_c_tick_repairs_any_loss() {
+fn part_c_retransmission_completes_both_phases_despite_loss() {
     for store in stores_with_replicas(1..=5) {
         properties::retransmits(store);
     }

@@ -126,7 +126,7 @@ fn part_b_rules_hold_with_more_than_f_faulty_replicas() {
 }
 
 #[test]
-fn part_b_keeps_helping_after_it_has_delivered() {
+fn part_b_replica_still_echoes_and_retransmits_after_delivery() {
     for me in [SENDER, 4] {
         let mut script = Script::new(Protocol::Bracha, 4, &[me]);
         script.singles(script.enough(), ready('A'));

@@ -384,7 +384,7 @@ fn part_d_lagging_replica_catches_up() {
 }
 
 #[test]
-fn part_d_decided_replica_keeps_helping() {
+fn part_d_decided_replica_passes_the_decision_to_a_lagging_one() {
     for (view, restarts) in [(1, false), (5, false), (1, true)] {
         for form in FORMS {
             let mut script = Script::new(Protocol::Simplex, 7, &[6, 7]);

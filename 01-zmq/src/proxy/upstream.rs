@@ -2,7 +2,7 @@
 //!
 //! When a publisher connects, the XSUB of `zeromq` sends it the existing subscriptions, and later each new
 //! one. A subscription that is made between these two steps may never reach that publisher, as
-//! `part_e_a_subscription_passes_over_who_is_joining` shows. So this module resends all subscriptions after
+//! `part_e_connecting_publisher_misses_a_subscription` shows. So this module resends all subscriptions after
 //! each new connection, and the [inbound relay](crate::relay::Inbound::for_publishers) filters out the
 //! duplicates.
 //!

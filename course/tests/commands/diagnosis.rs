@@ -182,7 +182,7 @@ fn with_saved_failures(lab: &str, failing: &[&str]) -> tempfile::TempDir {
 #[test]
 fn failure_of_lab_00s_server_does_not_mention_its_client() {
     let root =
-        with_saved_failures("00-sockets", &["part_d_a_copy_gets_the_same_answer_and_is_not_carried_out"]);
+        with_saved_failures("00-sockets", &["part_d_at_most_once_answers_duplicates_without_executing"]);
 
     let next = course_in(root.path(), &["next", "00"]);
     next.expect(0, &["  1. handle a request that may be a duplicate: 00-sockets/src/rpc/server.rs:"]);

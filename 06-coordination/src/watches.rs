@@ -27,7 +27,8 @@
 //!
 //! - A connection gets the event for a znode before the one for a list of children that contains it.
 //! - A child watch does not report the creation of its own znode, and reports its deletion as `Deleted`.
-//! - The lists in [`SavedWatches`] say whether a znode existed when it was watched, whatever its zxids are.
+//! - The lists in [`SavedWatches`] say whether a znode existed when it was watched. Trust them over a comparison
+//!   of zxids.
 //! - If a znode was deleted and created again during a disconnection, its data and its list of children count
 //!   as changed. It is not reported as deleted or created.
 //! - Missed events may be in any order, and may repeat.

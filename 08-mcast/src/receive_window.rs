@@ -12,13 +12,15 @@
 //! 2. **Persistence.** Every missing packet, and no other, is requested again and again, because a NAK, its
 //!    NCF and its repair can each be lost. Only properties 3 and 4 delay a request.
 //! 3. **No implosion.** Many receivers miss the same packet at the same moment, and time out together too.
-//!    Every NAK therefore comes at the end of one back-off of its own, which nothing shortens or extends.
+//!    Every NAK therefore comes at the end of one back-off of its own. Only property 4 may cancel a back-off, and
+//!    nothing moves its end.
 //! 4. **Suppression.** While an answer may be on its way, another request would only add load. A packet has no
 //!    back-off for `patience.confirmation` after its NAK, or for `patience.repair` after an NCF for it,
 //!    whichever receiver has caused that NCF. Only the latest of these events counts.
 //! 5. **No endless wait.** A missing packet blocks all later ones. It is lost as soon as, and only if, the
 //!    source no longer has it, it is not among the newest `patience.size` known packets, or it has had
-//!    `patience.tries` NAKs and property 4 gives no more reason to wait. It never becomes missing again.
+//!    `patience.tries` NAKs and property 4 gives no more reason to wait. It is never requested again, but
+//!    the provided `fill` still accepts it until its loss is reported.
 //! 6. **No waste.** A packet that has arrived is delivered, whatever the source has discarded since. Only a
 //!    jump, as defined below, may turn it into a loss.
 //!
@@ -26,6 +28,7 @@
 //!
 //! - Only `ask` notices that a deadline has come, which it has once `now` reaches it. A wait counts from the
 //!   `now` of the call that begins it, and a back-off lasts for that call's `back_off`.
+//! - The tests never set `patience.tries` to 0.
 //! - Consecutive lost packets are read as one [`Next::Lost`].
 //! - A call that has nothing to do leaves the window equal (`==`) to what it was.
 //! - A **jump** is a `reach` that makes at least `patience.size` packets known, or a `give_up_before` that

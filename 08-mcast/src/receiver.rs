@@ -30,7 +30,7 @@
 //!
 //! - A NAK may list its packets in any order.
 //! - `Timer::Repair` is due at the earliest deadline of the sessions that have an address, and is not set if
-//!   there is none. A back-off runs even while its session has no address.
+//!   there is none. The provided `expire` need not update it. A back-off runs even while its session has no address.
 //! - `Timer::SpmIsDue` is set exactly while a session has no SPM. Another receiver's SPMR may postpone it.
 //! - `Timer::Expiry` is due `SESSION_TIMEOUT` after the session's start or its newest SPM.
 
@@ -64,9 +64,9 @@ pub struct Receiver {
 /// A receiver's state for one source.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Session {
-    /// The node that sends this session's packets, and to which NAKs are sent.
+    /// The node that sent this session's first packet. NAKs are sent to it.
     from: NodeId,
-    /// The address to which retransmission requests (NAKs) are sent. It is unknown until the source's first
+    /// The source's address, which retransmission requests (NAKs) carry. It is unknown until the source's first
     /// source path message (SPM) arrives.
     path: Option<Ipv4Addr>,
     /// The sequence number of the newest source path message (SPM) received. It is meaningful only once

@@ -15,7 +15,7 @@
 //!
 //! # Format
 //!
-//! - A sender sends only [`Envelope`]s. Its first has a body without frames, and requests credit. Every other body is
+//! - A sender sends only [`Envelope`]s. Its first, and no other, has a body without frames, and requests credit. Every other body is
 //!   a message, even if it is one empty frame.
 //! - Credit that is due to a sender at one moment goes into a single grant.
 

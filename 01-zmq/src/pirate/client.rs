@@ -15,7 +15,7 @@
 //!
 //! # Choices that the tests fix
 //!
-//! - A try ends at its first reply, even if that is not the answer.
+//! - A try ends at its first reply, even if that is not the answer. The next one may then begin at once.
 //! - A try reports [`Event::Asked`] once it has been sent, if it gets that far. A try that is not answered also
 //!   reports exactly one of the other two events.
 

@@ -5,7 +5,7 @@
 //! 1. **No message is lost knowingly.** `send` succeeds only if the socket has accepted the message, once, on a
 //!    connection that was not known to be broken. The caller does not send that message again.
 //! 2. **A working connection is kept**, because messages on different connections can overtake each other.
-//! 3. **The wait is bounded.** A call waits `patience` for an absent receiver, and no longer. A later call does so
+//! 3. **The wait is bounded.** A call waits `patience` for a connection to an absent receiver, and no longer. A later call does so
 //!    again, because the receiver may still return.
 //! 4. **Reconnects are visible.** Messages may have been lost before each one, so [`Push::returns`] is exactly the
 //!    number of connections that were established after the first.

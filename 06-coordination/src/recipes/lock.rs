@@ -14,7 +14,7 @@
 //! 3. **One place in the queue.** A call adds exactly one znode, however many requests or replies are lost. A
 //!    second one would block the queue for as long as the session lasts, and a shared one would make two holders.
 //! 4. **No herd.** A waiter does not poll, and watches one znode at a time. If the contenders before it leave in
-//!    order, it is woken only once. The cost of a release then does not grow with the number of waiting writers.
+//!    order, and keep their data, it is woken only once. The cost of a release then does not grow with the number of waiting writers.
 //! 5. **Fencing.** A holder's token is higher than that of every earlier holder that conflicts with it, so that
 //!    a resource can reject a client that has lost the lock without noticing.
 //! 6. **No lock without a place.** A waiter whose znode has been deleted does not get the lock, because later
@@ -39,7 +39,7 @@ pub struct Lock {
     /// The full path of the holder's znode. Deleting it releases the lock.
     pub path: String,
     /// The fencing token, which the holder attaches to each write that the lock protects. It is higher than the
-    /// token of any earlier exclusive holder.
+    /// token of every earlier holder that conflicts with this one.
     pub token: Zxid,
 }
 

@@ -85,20 +85,20 @@ fn answers(model: Model) {
     let mut peer = server.connect();
     for number in [0, 1, 5, 12, 13, 20, 21, 34, 35, u64::MAX] {
         peer.send(&request(number));
-        let rule = format!("{model}: the server answers every request on a connection ({number}!)");
+        let rule = format!("the server answers every request on a connection ({model}, {number}!)");
         expect(rule, Some(expected(number)), peer.reply());
     }
     peer.stream.shutdown(Shutdown::Write).unwrap();
-    expect(format!("{model}: the server closes after the client's half-close"), None, peer.reply());
-    let rule = format!("{model}: EOF between frames ends the session normally");
+    expect(format!("the server closes after the client's half-close ({model})"), None, peer.reply());
+    let rule = format!("EOF between frames ends the session normally ({model})");
     expect(rule, Ending::Done, server.ending(peer.address()));
-    expect(format!("{model}: the server reports one `Answered` event per request"), 10, server.answered());
+    expect(format!("the server reports one `Answered` event per request ({model})"), 10, server.answered());
 
     let truncated = stalled(&server);
     truncated.stream.shutdown(Shutdown::Write).unwrap();
     let ending = server.ending(truncated.address());
     expect_that(
-        format!("{model}: EOF inside a frame is an error"),
+        format!("EOF inside a frame is an error ({model})"),
         "Gone",
         matches!(ending, Ending::Gone(_)),
         ending,
@@ -114,12 +114,12 @@ fn check_that_a_partial_request_delays_no_reply(model: Model, server: &TestServe
     for cut in [HEADER - 1, HEADER, HEADER + 1] {
         let mut peer = server.connect();
         peer.send(&[&request(5)[..], &request(6)[..cut]].concat());
-        let rule = format!("{model}: a request is answered although the next one is incomplete");
+        let rule = format!("a request is answered although the next one is incomplete ({model})");
         peer.expect_payload(&rule, &expected(5).to_bytes());
 
         peer.stream.shutdown(Shutdown::Write).unwrap();
         let ending = server.ending(peer.address());
-        let rule = format!("{model}: EOF after {cut} bytes of a frame is an error");
+        let rule = format!("EOF after {cut} bytes of a frame is an error ({model})");
         expect_that(rule, "Gone", matches!(ending, Ending::Gone(_)), ending);
     }
 }
@@ -131,13 +131,13 @@ fn check_that_malformed_requests_are_answered(model: Model, server: &TestServer)
         peer.send(&[framed(payload), request(5)].concat());
 
         let reply = peer.reply();
-        let rule = format!("{model}: every frame within the limit is answered (payload {payload:?})");
+        let rule = format!("every frame within the limit is answered ({model}, payload {payload:?})");
         expect_that(rule, "Some(Malformed(..))", matches!(reply, Some(Reply::Malformed(_))), reply);
-        let rule = format!("{model}: the session continues after the payload {payload:?}");
+        let rule = format!("the session continues after the payload {payload:?} ({model})");
         expect(rule, Some(expected(5)), peer.reply());
 
         peer.stream.shutdown(Shutdown::Write).unwrap();
-        let rule = format!("{model}: EOF between frames ends the session normally");
+        let rule = format!("EOF between frames ends the session normally ({model})");
         expect(rule, Ending::Done, server.ending(peer.address()));
     }
 }
@@ -147,13 +147,13 @@ fn check_that_a_reset_is_an_error(model: Model, server: &TestServer) {
     let mut peer = server.connect();
     let address = peer.address();
     peer.send(&request(5));
-    expect(format!("{model}: the next client is served"), Some(expected(5)), peer.reply());
+    expect(format!("the next client is served ({model})"), Some(expected(5)), peer.reply());
 
     SockRef::from(&peer.stream).set_linger(Some(Duration::ZERO)).unwrap();
     drop(peer);
 
     let ending = server.ending(address);
-    let rule = format!("{model}: a read that fails is an error, even between frames");
+    let rule = format!("a read that fails is an error, even between frames ({model})");
     expect_that(rule, "Gone", matches!(ending, Ending::Gone(_)), ending);
 }
 
@@ -169,13 +169,13 @@ fn request_and_oversized_header() -> Vec<u8> {
 
 /// Checks the replies to [`request_and_oversized_header`].
 fn expect_reply_and_rejection(model: Model, client: &mut TcpStream) {
-    let rule = format!("{model}: a request before the oversized frame is answered");
+    let rule = format!("a request before the oversized frame is answered ({model})");
     expect(rule, Some(expected(5)), test_server::next_reply(model, client));
 
     let text = TooLong { announced: 9, limit: 8 }.to_string();
     let reply = test_server::next_reply(model, client);
     let holds = matches!(&reply, Some(Reply::Malformed(why)) if why.contains(&text));
-    expect_that(format!("{model}: a frame above `longest_frame` gets an error reply"), &text, holds, reply);
+    expect_that(format!("a frame above `longest_frame` gets an error reply ({model})"), &text, holds, reply);
 }
 
 /// Checks that a nonblocking server rejects an oversized frame, and ends the session once the client has closed.
@@ -184,14 +184,14 @@ fn rejects_an_oversized_frame(model: Model) {
     let mut peer = server.connect();
     peer.send(&request_and_oversized_header());
     expect_reply_and_rejection(model, &mut peer.stream);
-    expect(format!("{model}: the server closes after its error reply"), None, peer.reply());
+    expect(format!("the server closes after its error reply ({model})"), None, peer.reply());
 
     peer.stream.shutdown(Shutdown::Write).unwrap();
     let ending = server.ending(peer.address());
     let text = TooLong { announced: 9, limit: 8 }.to_string();
     let holds = matches!(&ending, Ending::Refused(why) if why.contains(&text));
     expect_that(
-        format!("{model}: an oversized frame ends the session"),
+        format!("an oversized frame ends the session ({model})"),
         &format!("Refused({text:?})"),
         holds,
         ending,
@@ -327,23 +327,23 @@ fn part_b_split_and_pipelined_requests_are_answered_in_order() {
         for byte in request(20) {
             peer.send(&[byte]);
         }
-        let rule = format!("{model}: a request that arrives byte by byte is answered");
+        let rule = format!("a request that arrives byte by byte is answered ({model})");
         expect(rule, Some(expected(20)), peer.reply());
         let many: Vec<u8> = (0..100).flat_map(|number| request(number % 40)).collect();
         peer.send(&many);
         // After a half-close, the client sends nothing more but can still receive.
-        let rule = format!("{model}: the server keeps a connection open after a reply");
+        let rule = format!("the server keeps a connection open after a reply ({model})");
         expect_ok(rule, "an open connection", peer.stream.shutdown(Shutdown::Write));
         for number in 0..100 {
             let rule = format!(
-                "{model}: pipelined requests are answered in order, even after a half-close (reply {number} of 100)"
+                "pipelined requests are answered in order, even after a half-close ({model}, reply {number} of 100)"
             );
             expect(rule, Some(expected(number % 40)), peer.reply());
         }
-        expect(format!("{model}: the server closes after its last reply"), None, peer.reply());
-        let rule = format!("{model}: EOF between frames ends the session normally");
+        expect(format!("the server closes after its last reply ({model})"), None, peer.reply());
+        let rule = format!("EOF between frames ends the session normally ({model})");
         expect(rule, Ending::Done, server.ending(peer.address()));
-        let rule = format!("{model}: the server reports one `Answered` event per request, and not per read");
+        let rule = format!("the server reports one `Answered` event per request, and not per read ({model})");
         expect(rule, 1 + 100, server.answered());
 
         check_that_every_payload_reaches_the_service_once(model);
@@ -366,12 +366,12 @@ fn check_that_every_payload_reaches_the_service_once(model: Model) {
     let (server, mut peer) =
         TestServer::start_with_service(model, settings, echo, |peer| peer.send(&framed(NEEDS_NO_REPLY)));
     let rule =
-        format!("{model}: `Answered` names the client, and is also reported if a request needs no reply");
+        format!("`Answered` names the client, and is also reported if a request needs no reply ({model})");
     server.expect_answered(&rule, peer.address());
 
     let pipelined: [&[u8]; 7] = [b"", b"same", b"same", NEEDS_NO_REPLY, b"next", &longest, b""];
     peer.send(&pipelined.map(framed).concat());
-    let rule = format!("{model}: the client gets exactly the frames that `house.answer` returns, in order");
+    let rule = format!("the client gets exactly the frames that `house.answer` returns, in order ({model})");
     for payload in pipelined {
         if payload != NEEDS_NO_REPLY {
             peer.expect_payload(&rule, payload);
@@ -380,7 +380,7 @@ fn check_that_every_payload_reaches_the_service_once(model: Model) {
 
     let mut sent_lengths = vec![NEEDS_NO_REPLY.len()];
     sent_lengths.extend(pipelined.map(<[u8]>::len));
-    let rule = format!("{model}: `house.answer` is called once per request (payload lengths are shown)");
+    let rule = format!("`house.answer` is called once per request ({model}, payload lengths are shown)");
     expect(rule, sent_lengths, lengths.try_iter().collect());
 }
 
@@ -395,7 +395,7 @@ fn check_that_decoding_continues_after_any_request(model: Model) {
     let (_server, mut peer) =
         TestServer::start_with_service(model, Settings::default(), echo, |peer| peer.send(&requests));
 
-    let rule = format!("{model}: every request of a read is answered, even after one that needs no reply");
+    let rule = format!("every request of a read is answered, even after one that needs no reply ({model})");
     for payload in pipelined {
         if payload != NEEDS_NO_REPLY {
             peer.expect_payload(&rule, payload);
@@ -412,7 +412,7 @@ fn check_that_long_replies_arrive_whole(model: Model) {
 
     for length in lengths {
         let rule =
-            format!("{model}: every request of a read is answered in full, however long the replies are");
+            format!("every request of a read is answered in full, however long the replies are ({model})");
         peer.expect_payload(&rule, &pattern(length));
     }
 }
@@ -446,9 +446,9 @@ fn part_b_client_gets_its_reply_after_a_half_close() {
         let mut peer = server.connect();
         peer.send(&request(5));
         peer.stream.shutdown(Shutdown::Write).unwrap();
-        let rule = format!("{model}: a client that has half-closed still gets its reply");
+        let rule = format!("a client that has half-closed still gets its reply ({model})");
         expect(rule, Some(expected(5)), peer.reply());
-        expect(format!("{model}: the server closes after its last reply"), None, peer.reply());
+        expect(format!("the server closes after its last reply ({model})"), None, peer.reply());
     }
     for model in CONCURRENT_MODELS {
         check_that_unsent_bytes_survive_a_half_close(model);
@@ -461,17 +461,21 @@ fn check_that_unsent_bytes_survive_a_half_close(model: Model) {
         peer.send(&request_for_bytes(LARGE_REPLY_BYTES));
         peer.stream.shutdown(Shutdown::Write).unwrap();
     });
-    expect(format!("{model}: the server accepts the client"), Event::Accepted(peer.address()), server.next());
+    expect(
+        format!("the server accepts the client ({model})"),
+        Event::Accepted(peer.address()),
+        server.next(),
+    );
 
     // The event loop serves its connections before it accepts new ones. So once the reply has begun and another
     // client has been accepted, it has read the EOF.
-    let rule = format!("{model}: a client that half-closes while bytes are unsent still gets all of them");
+    let rule = format!("a client that half-closes while bytes are unsent still gets all of them ({model})");
     expect_ok(&rule, "the start of the reply", peer.stream.peek(&mut [0]));
     let _other = server.connect();
     server.next();
 
     peer.expect_payload(&rule, &pattern(LARGE_REPLY_BYTES));
-    expect(format!("{model}: the server closes after its last reply"), None, peer.reply());
+    expect(format!("the server closes after its last reply ({model})"), None, peer.reply());
 }
 
 /// Head-of-line blocking: the second client stays in the backlog until the stalled first one disconnects.
@@ -507,11 +511,11 @@ fn part_b_stalled_clients_do_not_block_concurrent_servers() {
         let stalled: Vec<Peer> = (0..50).map(|_| stalled(&server)).collect();
         let mut active = server.connect();
         active.send(&request(20));
-        let rule = format!("{model}: a new client is served while 50 others are stalled");
+        let rule = format!("a new client is served while 50 others are stalled ({model})");
         expect(rule, Some(expected(20)), active.reply());
         for mut peer in stalled {
             peer.send(&request(5)[7..]);
-            let rule = format!("{model}: a stalled client is answered once it completes its request");
+            let rule = format!("a stalled client is answered once it completes its request ({model})");
             expect(rule, Some(expected(5)), peer.reply());
         }
     }
@@ -550,10 +554,10 @@ fn part_b_server_applies_backpressure_if_client_does_not_read() {
             }
             stuck += 1;
             active.send(&request(20));
-            let rule = format!("{model}: a client that never reads does not delay other clients");
+            let rule = format!("a client that never reads does not delay other clients ({model})");
             expect(rule, Some(expected(20)), active.reply());
         }
-        let rule = format!("{model}: the server stops reading from a client that never reads its replies");
+        let rule = format!("the server stops reading from a client that never reads its replies ({model})");
         let got = format!("{sent} bytes accepted");
         expect_that(rule, &format!("fewer than {limit} bytes accepted"), sent < limit, format_args!("{got}"));
         // Once the client reads, it must receive every reply.
@@ -563,7 +567,7 @@ fn part_b_server_applies_backpressure_if_client_does_not_read() {
         for number in 0..whole_requests {
             let reply = test_server::next_reply(model, &mut replies);
             let rule = format_args!(
-                "{model}: no reply is lost after a short write (reply {number} of {whole_requests})"
+                "no reply is lost after a short write ({model}, reply {number} of {whole_requests})"
             );
             expect(rule, Some(&expected(34)), reply.as_ref());
         }
@@ -610,13 +614,13 @@ fn part_b_idle_connection_is_closed_after_the_timeout() {
         for stalls in [false, true] {
             let begun = Instant::now();
             let silent = if stalls { stalled(&server) } else { server.connect() };
-            let rule = format!("{model}: an idle connection is closed after the timeout");
+            let rule = format!("an idle connection is closed after the timeout ({model})");
             expect(&rule, Ending::Silent, server.ending(silent.address()));
             expect_full_wait(&rule, timeout, begun.elapsed());
         }
 
         let ending = ending_of_a_client_that_never_reads(model, HUGE_REPLY_BYTES, Duration::from_millis(20));
-        expect(format!("{model}: a write that times out ends the session"), Ending::Silent, ending);
+        expect(format!("a write that times out ends the session ({model})"), Ending::Silent, ending);
     }
     for model in [Model::Poll, Model::Async] {
         check_that_a_reply_restarts_the_timeout(model, 1);
@@ -649,7 +653,7 @@ fn check_that_a_slow_sender_is_not_idle(model: Model) {
 
     if server.ending_within(address, timeout / 2).is_some() {
         // A correct server gets here only if this thread was suspended until the timeout had expired.
-        let rule = format!("{model}: a connection stays open for the whole idle timeout");
+        let rule = format!("a connection stays open for the whole idle timeout ({model})");
         expect_full_wait(&rule, timeout, begun.elapsed());
         report_unchecked_slow_sender(model);
         return;
@@ -660,7 +664,7 @@ fn check_that_a_slow_sender_is_not_idle(model: Model) {
     let ending = server.ending(address);
     let open_for = last_byte_at.elapsed();
 
-    let rule = format!("{model}: every byte that is read restarts the idle timeout, even inside a frame");
+    let rule = format!("every byte that is read restarts the idle timeout, even inside a frame ({model})");
     expect(&rule, Ending::Silent, ending);
     // A server that was suspended may close without reading the byte. The client then gets a reset instead of EOF.
     let was_read = matches!(peer.stream.read(&mut [0]), Ok(0));
@@ -696,11 +700,11 @@ fn check_that_a_rejected_client_gets_the_idle_timeout(model: Model) {
     let (server, mut peer) = TestServer::start_after_sending(model, settings, &[0xFF; HEADER]);
     let ending = server.ending(peer.address());
 
-    let rule = format!("{model}: the connection of a rejected client lingers for the idle timeout");
+    let rule = format!("the connection of a rejected client lingers for the idle timeout ({model})");
     expect_full_wait(&rule, timeout, begun.elapsed());
     expect_that(rule, "Refused", matches!(ending, Ending::Refused(_)), ending);
     let reply = peer.reply();
-    let rule = format!("{model}: an oversized first frame gets an error reply");
+    let rule = format!("an oversized first frame gets an error reply ({model})");
     expect_that(rule, "Some(Malformed(..))", matches!(reply, Some(Reply::Malformed(_))), reply);
 }
 
@@ -729,10 +733,10 @@ fn check_that_a_reply_restarts_the_timeout(model: Model, reply_bytes: usize) {
     let _server = StopOnSuccess::new(Running::on(listener, model, house).unwrap());
 
     let rule = &format!(
-        "{model}: the idle timeout restarts when a {reply_bytes}-byte reply is written, even in part"
+        "the idle timeout restarts when a {reply_bytes}-byte reply is written, even in part ({model})"
     );
     let computed = expect_ok(rule, "a call of the service", times.recv_timeout(TEST_TIMEOUT));
-    let bounded = format!("{model}: the idle timeout also closes a client that never reads");
+    let bounded = format!("the idle timeout also closes a client that never reads ({model})");
     let closed = expect_ok(bounded, "a `Closed` event", times.recv_timeout(TEST_TIMEOUT));
     let open_for = closed - computed;
     expect_that(

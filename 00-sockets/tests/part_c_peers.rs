@@ -530,7 +530,7 @@ fn part_c_oversized_request_gets_an_error_reply_before_close() {
         peer.send(&request(5));
         peer.send(&[0xFF; 4]);
         expect(
-            format!("{model}: a request before the oversized frame is answered"),
+            format!("a request before the oversized frame is answered ({model})"),
             Some(Reply::Factorial(120)),
             peer.reply(),
         );
@@ -539,22 +539,22 @@ fn part_c_oversized_request_gets_an_error_reply_before_close() {
         let expected_text = &TooLong { announced: 4_294_967_295, limit: 1024 }.to_string();
         let holds = matches!(&reply, Some(Reply::Malformed(why)) if why.contains(expected_text));
         expect_that(
-            format!("{model}: a rejected client can read the error reply"),
+            format!("a rejected client can read the error reply ({model})"),
             expected_text,
             holds,
             reply,
         );
-        expect(format!("{model}: bytes after an oversized frame are not answered"), None, peer.reply());
+        expect(format!("bytes after an oversized frame are not answered ({model})"), None, peer.reply());
         // The server has sent its EOF, so it has certainly begun to close.
         send_256_kib(&mut peer);
         let address = peer.address();
         drop(peer);
         let ending = server.ending(address);
         let holds = matches!(ending, Ending::Refused(_));
-        expect_that(format!("{model}: an oversized frame ends the session"), "Refused", holds, ending);
+        expect_that(format!("an oversized frame ends the session ({model})"), "Refused", holds, ending);
         let mut next = server.connect();
         next.send(&request(5));
-        expect(format!("{model}: the next client is served"), Some(Reply::Factorial(120)), next.reply());
+        expect(format!("the next client is served ({model})"), Some(Reply::Factorial(120)), next.reply());
     }
 }
 
@@ -568,7 +568,7 @@ fn part_c_lingering_close_has_a_deadline() {
         let (server, mut peer) = TestServer::start_after_sending(model, settings, &[0xFF; 4]);
         let reply = peer.reply();
         expect_that(
-            format!("{model}: a rejected client gets an error reply"),
+            format!("a rejected client gets an error reply ({model})"),
             "Malformed",
             matches!(reply, Some(Reply::Malformed(_))),
             reply,
@@ -579,7 +579,7 @@ fn part_c_lingering_close_has_a_deadline() {
             let _ = peer.stream.write_all(&[7]);
             server.ending_within(peer.address(), pause)
         });
-        let rule = format!("{model}: a lingering close has one deadline, even if the client keeps sending");
+        let rule = format!("a lingering close has one deadline, even if the client keeps sending ({model})");
         let Some(ending) = ending else {
             timed_out(
                 &rule,
@@ -589,7 +589,7 @@ fn part_c_lingering_close_has_a_deadline() {
             )
         };
         expect_that(rule, "Refused", matches!(ending, Ending::Refused(_)), ending);
-        let rule = format!("{model}: a lingering close lasts until EOF or its deadline");
+        let rule = format!("a lingering close lasts until EOF or its deadline ({model})");
         expect_full_wait(&rule, timeout, begun.elapsed());
     }
 
@@ -618,9 +618,9 @@ fn part_c_malformed_request_gets_an_error_and_session_continues() {
         peer.send(&[0, 0, 0, 2, 1, 2]);
         let reply = peer.reply();
         let holds = matches!(&reply, Some(Reply::Malformed(why)) if why.contains("2 bytes"));
-        expect_that(format!("{model}: a malformed request is answered"), "Malformed, 2 bytes", holds, reply);
+        expect_that(format!("a malformed request is answered ({model})"), "Malformed, 2 bytes", holds, reply);
         peer.send(&request(5));
-        let rule = format!("{model}: the connection stays usable after a malformed request");
+        let rule = format!("the connection stays usable after a malformed request ({model})");
         expect(rule, Some(Reply::Factorial(120)), peer.reply());
     }
 }
@@ -649,12 +649,12 @@ fn part_c_client_reset_or_eof_ends_only_its_own_session() {
             drop(peer);
             let ending = server.ending(address);
             let rule =
-                format!("{model}: a disconnect inside a frame ends the session with Gone (reset: {reset})");
+                format!("a disconnect inside a frame ends the session with Gone ({model}, reset: {reset})");
             expect_that(rule, "Gone", matches!(ending, Ending::Gone(_)), ending);
         }
         let mut next = server.connect();
         next.send(&request(5));
-        expect(format!("{model}: the next client is served"), Some(Reply::Factorial(120)), next.reply());
+        expect(format!("the next client is served ({model})"), Some(Reply::Factorial(120)), next.reply());
     }
 }
 

@@ -151,7 +151,7 @@ impl TestProcess {
             RecvTimeoutError::Disconnected => "it exited".to_string(),
         };
         panic!(
-            "rule broken: a program makes progress\n  expected: `{}` {expected}\n  got: {state}; output so far: {:?}",
+            "a program made no progress\n  expected: `{}` {expected}\n  got: {state}; output so far: {:?}",
             self.program.command_line(),
             self.output
         )

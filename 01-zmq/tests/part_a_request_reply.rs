@@ -115,7 +115,7 @@ async fn part_a_each_request_gets_its_reply_over_tcp_and_ipc() {
         let mut server = Server::start(at).await;
         let mut client = client(&server.at).await;
         for number in 1..=10 {
-            let rule = format!("{at}: request {number} of 10 is answered");
+            let rule = format!("each request is answered (request {number} of 10, at {at})");
             expect_world(&rule, &mut client).await;
             expect(
                 "the server reports each reply",

@@ -592,7 +592,7 @@ fn part_f_lookup_returns_publisher_or_broker_endpoints() {
             }
         };
         let rule = format!(
-            "{dissemination}: a subscriber's lookup returns the right endpoint and only the requested topics"
+            "a subscriber's lookup returns the right endpoint and only the requested topics ({dissemination})"
         );
         let sound = vec![sent(3, 2, Response::Found(vec![found("p", at, &[Topic::Sound])]))];
         expect(rule, sound, ask(&mut service, 3, 2, Request::LookupByTopic(vec![Topic::Sound])));
@@ -858,11 +858,13 @@ fn part_f_request_is_retransmitted_until_it_is_answered() {
     let first = effects(|turn| stub.ask(Request::IsReady, turn));
     let second = effects(|turn| stub.ask_again(turn));
     for (transmission, got) in [("the first transmission", first), ("a retransmission", second)] {
-        let rule = format!("{transmission} sends the pending request with its original number");
+        let rule =
+            format!("each transmission sends the pending request with its original number ({transmission})");
         expect_that(rule, &format!("{request:?}"), got.contains(&request), &got);
-        let rule = format!("{transmission} sets the timer to the retransmission interval");
+        let rule =
+            format!("each transmission sets the timer to the retransmission interval ({transmission})");
         expect_that(rule, &format!("{timer:?}"), got.contains(&timer), &got);
-        let rule = format!("{transmission} emits only the request and then the timer");
+        let rule = format!("each transmission emits only the request and then the timer ({transmission})");
         expect(rule, vec![request.clone(), timer.clone()], got);
     }
 

@@ -26,7 +26,7 @@ fn finish(program: TestProcess) -> (Vec<String>, i32) {
             let got = format!(
                 "timed out: after 20s, a program was still waiting for {awaited}; its output: {lines:?}"
             );
-            panic!("rule broken: a program makes progress\n  expected: it exits within 20s\n  got: {got}");
+            panic!("a program made no progress\n  expected: it exits within 20s\n  got: {got}");
         }
     }
     (lines, status)

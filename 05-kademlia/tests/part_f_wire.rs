@@ -68,14 +68,14 @@ fn part_f_recorded_datagrams_round_trip_byte_for_byte() {
         match read(&datagram) {
             Ok(Datagram::Message(message)) => {
                 expect(
-                    format!("encoding the decoded datagram `{name}` reproduces its bytes"),
+                    format!("encoding a decoded datagram reproduces its bytes (`{name}`)"),
                     hex(&datagram),
                     write(&message).map_or_else(|| "None".to_string(), |written| hex(&written)),
                 );
                 read_again += 1;
             }
             other => panic!(
-                "rule broken: the datagram `{name}` is decoded\n  expected: a message\n  got: {other:?}"
+                "rule broken: a valid datagram is decoded (`{name}`)\n  expected: a message\n  got: {other:?}"
             ),
         }
     }
@@ -127,7 +127,7 @@ fn part_f_recorded_datagrams_decode_to_the_right_contents() {
         match read(&datagram) {
             Ok(Datagram::Message(message)) => message,
             other => panic!(
-                "rule broken: the datagram `{name}` is decoded\n  expected: a message\n  got: {other:?}"
+                "rule broken: a valid datagram is decoded (`{name}`)\n  expected: a message\n  got: {other:?}"
             ),
         }
     };
@@ -326,7 +326,7 @@ fn part_f_malformed_datagrams_are_refused() {
             // If the array was empty, subtracting 1 turns its header byte into another MessagePack type,
             // which must be rejected too.
             expect_malformed(
-                format!("`{name}` is rejected if its argument count changes by {change:+}"),
+                format!("a wrong number of arguments is rejected (`{name}`, changed by {change:+})"),
                 &other,
             );
         }
@@ -364,17 +364,21 @@ fn part_f_malformed_datagrams_are_refused() {
         self::datagram(REQUEST, &Pack::Array(vec![name.into(), arguments.into()]))
     };
     for (name, count) in [("ping", 1), ("find_node", 2), ("find_value", 2), ("store", 3)] {
-        expect_malformed(format!("`{name}` without arguments is rejected"), &request(name, vec![]));
+        expect_malformed(
+            format!("a request without arguments is rejected (`{name}`)"),
+            &request(name, vec![]),
+        );
         let unknown = request("delete", vec![id.clone(); count]);
-        expect_malformed(format!("an unknown request with {count} arguments is rejected"), &unknown);
+        expect_malformed(format!("an unknown request is rejected ({count} arguments)"), &unknown);
         for similar in [name.to_uppercase(), format!("{name}s"), name[..name.len() - 1].to_string()] {
             let unknown = request(&similar, vec![id.clone(); count]);
-            expect_malformed(format!("the unknown request `{similar}` is rejected"), &unknown);
+            expect_malformed(format!("an unknown request is rejected (`{similar}`)"), &unknown);
         }
         // The third argument of `store` is a value. All other arguments are ids.
         for position in 0..count.min(2) {
             for invalid in [Pack::Binary(vec![]), short.clone(), long.clone(), "a".repeat(20).into()] {
-                let rule = format!("`{name}` is rejected if argument {position} is {invalid}");
+                let rule =
+                    format!("an invalid id is rejected (argument {position} of `{name}` is {invalid})");
                 let mut arguments = vec![id.clone(); count];
                 arguments[position] = invalid;
                 expect_malformed(rule, &request(name, arguments));
@@ -384,7 +388,7 @@ fn part_f_malformed_datagrams_are_refused() {
             let mut arguments = vec![id.clone(); count];
             arguments[invalid] = Pack::Nil;
             expect_malformed(
-                format!("`{name}` is rejected if argument {invalid} is nil"),
+                format!("a nil argument is rejected (argument {invalid} of `{name}`)"),
                 &request(name, arguments),
             );
         }

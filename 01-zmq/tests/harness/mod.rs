@@ -51,7 +51,7 @@ thread_local! {
     /// A description of each wait that is in progress. Each test has its own thread and runtime.
     static WAITS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
     /// The rule that a timeout reports. A timeout alone does not show which side is wrong, so the default names none.
-    static RULE: Cell<&'static str> = const { Cell::new("every call returns, and every awaited message arrives") };
+    static RULE: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
 /// An entry of [`WAITS`], which is removed when the wait ends or is canceled.
@@ -76,7 +76,7 @@ pub async fn waiting<T>(waiter: &str, awaited: &str, future: impl Future<Output 
 
 /// Awaits `future`, which completes unless `rule` is broken. If the test times out meanwhile, its failure names `rule`.
 pub async fn with_rule<T>(rule: &'static str, future: impl Future<Output = T>) -> T {
-    let outer = RULE.replace(rule);
+    let outer = RULE.replace(Some(rule));
     let result = future.await;
     RULE.set(outer);
     result
@@ -88,9 +88,12 @@ fn report_timeout(limit: Duration) -> ! {
     if waits.is_empty() {
         waits = "the test was still waiting for one of its own sockets".to_string();
     }
-    let rule = RULE.get();
+    let headline = match RULE.get() {
+        Some(rule) => format!("rule broken: {rule}"),
+        None => "a call did not return, or an awaited message did not arrive".to_string(),
+    };
     panic!(
-        "rule broken: {rule}\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
+        "{headline}\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
     )
 }
 

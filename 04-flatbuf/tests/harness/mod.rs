@@ -96,7 +96,7 @@ fn report_timeout(limit: Duration) -> ! {
         waits = "the test was still waiting for one of its own sockets".to_string();
     }
     panic!(
-        "rule broken: every call returns, and every awaited message arrives\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
+        "a call did not return, or an awaited message did not arrive\n  expected: the test finishes within {limit:?}\n  got: timed out: after {limit:?}, {waits}"
     )
 }
 

@@ -66,7 +66,5 @@ pub(super) fn describe(program: &str, stderr: &str) -> Option<String> {
         return stderr[start..].lines().next().map(str::to_owned);
     }
     let panic = stderr[stderr.find("thread 'main'")?..].trim_end();
-    Some(format!(
-        "rule broken: a program makes progress\n  expected: {program} keeps running\n  got: {panic}"
-    ))
+    Some(format!("a program has crashed\n  expected: {program} keeps running\n  got: {panic}"))
 }

@@ -18,7 +18,7 @@ mod uploads;
 use crate::fixture;
 use crate::fixture::{CommandOutput, Fixture};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
 use std::net::TcpListener;
@@ -714,20 +714,53 @@ fn usage_errors_suggest_a_fix() {
 fn synthetic_class_gets_its_expected_scores() {
     require_sandbox();
     let class = Class::new();
+    // C1 breaks `step` and `undo`. C2 has only the hunk that breaks `undo`.
+    let first_bug = class.course.read("01-counter/bugs/c1.patch");
+    let hunks: Vec<&str> = first_bug.split("@@ -").collect();
+    let header = hunks[0].replace("C1", "C2").replace("part_a_counts_every_step, ", "");
+    let header = header.replace("a step counts once", "an undone step leaves no trace");
+    class.course.write("01-counter/bugs/c2.patch", &format!("{header}@@ -{}", hunks[2]));
     class
         .course
-        .course(&["class", &class.path("class"), "--lab", "1", "--size", "5"])
-        .expect(0, &["wrote 5 submissions"]);
-    class.grade(&["--lab", "1"]).expect(0, &["5 submissions"]);
+        .course(&["class", &class.path("class"), "--lab", "1", "--size", "16"])
+        .expect(0, &["wrote 16 submissions"]);
+
+    // The wrong solutions come after the hostile ones, most of which take long to reach a limit.
+    let is_graded = |name: &str| !name.starts_with("hostile-") || name.starts_with("hostile-prints-results");
+    for entry in fs::read_dir(class.path("class")).unwrap() {
+        let entry = entry.unwrap();
+        if !is_graded(entry.file_name().to_str().unwrap()) {
+            fs::rename(entry.path(), class.folder.path().join(entry.file_name())).unwrap();
+        }
+    }
+
+    class.grade(&["--lab", "1"]).expect(0, &["7 submissions"]);
+
     let points = class.points();
     let expected = fs::read_to_string(class.path("class/expected.csv")).unwrap();
-    assert_eq!(expected.lines().count(), 6, "{expected}");
-    for line in expected.lines().skip(1) {
-        let [name, least, most, _] = line.split(',').collect::<Vec<_>>()[..] else { panic!("{line}") };
+    assert_eq!(expected.lines().count(), 17, "{expected}");
+    let mut caught_by: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for line in expected.lines().skip(1).filter(|line| is_graded(line)) {
+        let [name, least, most, fails] = line.split(',').collect::<Vec<_>>()[..] else { panic!("{line}") };
         let (least, most): (u32, u32) = (least.parse().unwrap(), most.parse().unwrap());
         let got: u32 = points[name].parse().unwrap();
         assert!((least..=most).contains(&got), "{name}: {got}, expected {least} to {most}");
+        for test in fails.split_whitespace() {
+            caught_by.entry(test).or_default().insert(name);
+        }
     }
+
+    let page = class.result("class.html");
+    for (title, students) in [
+        ("an undone step leaves no trace", &caught_by["part_b_undo_is_exact"]),
+        ("a step counts once", &caught_by["part_a_counts_every_step"]),
+        ("Part B: take a step back", &BTreeSet::from(["up-to-part-a"])),
+        ("code that does not compile", &BTreeSet::from(["unfinished-syntax", "unfinished-types"])),
+    ] {
+        assert_eq!(&class_page::students_in_row(&page, title), students, "{title}");
+    }
+    let first_row = page.split("<summary>").nth(1).unwrap();
+    assert!(first_row.starts_with("<b>2 students</b>: an undone step leaves no trace"), "{page}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::{Class, FILE, require_sandbox};
 use crate::fixture::CommandOutput;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
@@ -62,6 +63,15 @@ fn closed_rows(page: &str) -> Vec<String> {
     rows.map(|row| text_of(row.split_once("</summary>").unwrap().0).replace(" :", ":")).collect()
 }
 
+/// Returns the students in the row of the page that has this `title`.
+pub fn students_in_row<'a>(page: &'a str, title: &str) -> BTreeSet<&'a str> {
+    let summary = format!("</b>: {title}<small>");
+    let Some(row) = page.split("<details>").find(|row| row.contains(&summary)) else {
+        panic!("no row has the title {title:?}: {page}")
+    };
+    row.split("/index.html\">").skip(1).map(|link| link.split_once("</a>").unwrap().0).collect()
+}
+
 /// Returns the page without the contents of its rows.
 fn closed_page(page: &str) -> String {
     assert!(!page.contains("<details "), "a row may start open: {page}");
@@ -94,14 +104,15 @@ fn page_counts_students_by_cause() {
     assert!(!output.stdout.contains("Test failed"), "a fourth row is printed: {}", output.stdout);
     let page = class.result("class.html");
     let expected = [
-        "3 students: (7) a step counts once Part A, 01-counter/part-a.md",
-        "2 students: undoing step 3 is exact Part B, 01-counter/part-b.md",
+        "3 students: (7) a step counts once (one of 2 wordings) Part A, 01-counter/part-a.md",
+        "2 students: undoing step 3 is exact (one of 2 wordings) Part B, 01-counter/part-b.md",
         "1 student: Part A: count a step Part A, 01-counter/part-a.md",
         "1 student: It counts. Part B, 01-counter/part-b.md",
     ];
     assert_eq!(closed_rows(&page), expected);
     for text in [
         "counts 6 students. It omits 1 whose score is not exported",
+        "anna lost 5 points (7) a step counts once (7) no step counts twice boris",
         // The median, and the students below 25%, below 50%, below 75%, below 100%, and with all points.
         "Part A 1 of 3 0 4 0 0 2",
         "Part B 0 of 3 5 0 0 0 1",
@@ -114,13 +125,18 @@ fn page_counts_students_by_cause() {
     for name in ["anna", "boris", "chloe", "dora", "emil", "fay", "gus"] {
         assert!(!closed_page(&page).contains(name), "{name}: {page}");
     }
+
+    let report = text_of(&class.result("students/anna/index.html"));
+    let group = "5 Rule broken: (7) a step counts once (one of 2 wordings) \
+        part_a_counts_every_step (7) a step counts once part_b_undo_is_exact (7) no step counts twice";
+    assert!(report.contains(group), "{report}");
 }
 
 #[test]
 fn page_shows_neither_markup_nor_secret_seeds() {
     let class = Class::new();
     let markup = ("failed", "rule broken: <img src=x>\u{1b}[2J");
-    let seeded = ("failed", "rule broken: a step counts (seed 4711)");
+    let seeded = ("failed", "rule broken: a step counts\n  seed: 4711 (tried 1 of 200)");
     let mut result = marks("<i>anna", [PASSED, markup, seeded]);
     result["first_seed"] = json!(4711);
     class.store(&result);
@@ -178,6 +194,19 @@ fn report_opens_with_the_causes_and_names_no_trace() {
     for text in [report, class.result("students/anna/gradescope.json")] {
         assert!(text.contains("replay: cargo course replay 01") && !text.contains("target/"), "{text}");
     }
+}
+
+#[test]
+fn report_names_a_scenario_of_the_lab() {
+    let class = Class::new();
+    let scenario = "scenario: 01-counter/tests/scenarios/undo.txt";
+    let output = format!("rule broken: a step counts once\n  {scenario}\n  page: target/failures/3.html");
+    class.store(&marks("anna", [PASSED, ("failed", output.as_str()), PASSED]));
+
+    class.update_with("--manual", "student,late\nanna,0\n").expect(0, &[]);
+
+    let report = class.result("students/anna/index.html");
+    assert!(report.contains(scenario) && !report.contains("target/"), "{report}");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::teach::grade::gradebook::Gradebook;
 use crate::teach::grade::platform::points::Points;
 use crate::teach::grade::results::page::PREAMBLE;
 use crate::teach::grade::results::{STUDENTS, single_component};
-use crate::teach::grade::scores::causes::{self, FailureGroup, Kind};
+use crate::teach::grade::scores::causes::{self, Cause, FailureGroup, Kind};
 use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::Result;
 use course_run::lab::Lab;
@@ -42,7 +42,6 @@ pub struct ClassPage<'a> {
 /// One cause of failures, and the students who have it.
 struct Row<'a> {
     kind: Kind,
-    /// The wording that most of the students got.
     title: String,
     students: Vec<Student<'a>>,
 }
@@ -94,11 +93,7 @@ impl<'a> ClassPage<'a> {
             self.not_exported,
             self.absent
         ));
-        if !self.rows.is_empty() {
-            out.push_str(
-                "<p>A student counts once in each row. Opening a row shows the students' names.</p>\n",
-            );
-        }
+        out.push_str("<p>A student counts once in each row. Opening a row shows the students' names.</p>\n");
 
         for rows in self.rows.chunk_by(|previous, next| previous.kind == next.kind) {
             let heading = match rows[0].kind {
@@ -137,8 +132,8 @@ impl<'a> ClassPage<'a> {
                 escape_html(&score.student),
                 show::count(failures.lost_points() as usize, "point")
             ));
-            if failures.cause.title != row.title {
-                out.push_str(&format!(": {}", escape_html(&failures.cause.title)));
+            for wording in failures.wordings().into_iter().filter(|wording| *wording != row.title) {
+                out.push_str(&format!("<br>{}", escape_html(wording)));
             }
             out.push('\n');
         }
@@ -168,34 +163,20 @@ impl<'a> ClassPage<'a> {
 }
 
 fn rows<'a>(lab: &Lab, scores: &[&'a SubmissionScore]) -> Vec<Row<'a>> {
-    let mut by_cause: BTreeMap<(Kind, String), Vec<Student<'a>>> = BTreeMap::new();
+    let mut by_cause: BTreeMap<Cause, Vec<Student<'a>>> = BTreeMap::new();
     for &score in scores {
-        for mut failures in causes::failure_groups(lab, score) {
-            let cause = &mut failures.cause;
-            // The page may be projected before the last deadline, so it must not show a secret seed.
-            if cause.kind == Kind::Rule && score.first_seed.is_some() && cause.title.contains("seed") {
-                cause.title = causes::without_values(&cause.title);
-            }
-            let key = (cause.kind, cause.key.clone());
-            by_cause.entry(key).or_default().push(Student { score, failures });
+        for failures in causes::failure_groups(lab, score) {
+            by_cause.entry(failures.cause.clone()).or_default().push(Student { score, failures });
         }
     }
 
     let mut rows = Vec::new();
-    for ((kind, _), students) in by_cause {
-        rows.push(Row { kind, title: most_common_title(&students), students });
+    for (cause, students) in by_cause {
+        let title = cause.title(students.iter().flat_map(|student| student.failures.wordings()));
+        rows.push(Row { kind: cause.kind, title, students });
     }
     rows.sort_by_key(|row| (row.kind, Reverse(row.students.len())));
     rows
-}
-
-fn most_common_title(students: &[Student<'_>]) -> String {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for student in students {
-        *counts.entry(student.failures.cause.title.as_str()).or_default() += 1;
-    }
-    let most_common = counts.into_iter().min_by_key(|(_, count)| Reverse(*count));
-    most_common.map(|(title, _)| title.to_owned()).unwrap_or_default()
 }
 
 /// Returns a text such as `Part B, 07-paxos/handout/part-b.md` for each part of the lab that `selected` belongs to.

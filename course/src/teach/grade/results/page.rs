@@ -92,18 +92,22 @@ fn causes_section(lab: &Lab, score: &SubmissionScore) -> String {
 
     let mut out = "<h2>Failures by cause</h2>\n<table>\n<tr><th>points lost<th>cause and tests\n".to_owned();
     for group in groups {
+        let title = group.cause.title(group.wordings().into_iter());
         out.push_str(&format!(
             "<tr><td class=\"n\">{}<td><b>{}:</b> {}",
             group.lost_points(),
             group.cause.kind.label(),
-            escape_html(&group.cause.title)
+            escape_html(&title)
         ));
-        for test in group.tests {
-            let name = escape_html(&test.test);
-            if has_details(test.verdict) {
+        for test in &group.tests {
+            let name = escape_html(&test.score.test);
+            if has_details(test.score.verdict) {
                 out.push_str(&format!("<br><a href=\"#{name}\"><code>{name}</code></a>"));
             } else {
                 out.push_str(&format!("<br><code>{name}</code>"));
+            }
+            if test.wording != title {
+                out.push_str(&format!(" {}", escape_html(&test.wording)));
             }
         }
         out.push('\n');

@@ -11,6 +11,8 @@ use crate::teach::grade::submission::versions::no_file_note;
 use crate::teach::starter::regions;
 use course_run::lab::Lab;
 use course_run::show;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 const NOT_COMPILED: &str = "code that does not compile";
 const MISSING: &str = "files that were not submitted";
@@ -46,30 +48,53 @@ impl Kind {
 }
 
 /// Why a test has failed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cause {
     /// What kind of cause this is.
     pub kind: Kind,
     /// What identifies the cause within its kind. It is the same for all wordings of a rule.
     pub key: String,
-    /// The rule as the failure words it, the task's title, or what the test checks.
-    pub title: String,
+}
+
+impl Cause {
+    /// Returns the most common of `wordings`, and says so if there are others. One number may cover several rules.
+    pub fn title<'a>(&self, wordings: impl Iterator<Item = &'a str>) -> String {
+        let groups = show::grouped(wordings.map(|wording| (wording, ())));
+        match groups.iter().min_by_key(|(_, uses)| Reverse(uses.len())) {
+            None => self.key.clone(),
+            Some((wording, _)) if groups.len() == 1 => (*wording).to_owned(),
+            Some((wording, _)) => format!("{wording} (one of {} wordings)", groups.len()),
+        }
+    }
+}
+
+/// A test in a [`FailureGroup`].
+pub struct FailedTest<'a> {
+    /// The test's result.
+    pub score: &'a TestScore,
+    /// The rule as this failure words it, the task's title, or what the test checks.
+    pub wording: String,
 }
 
 /// The tests of one submission that have failed for the same cause.
 pub struct FailureGroup<'a> {
-    /// The cause of the first test.
+    /// The cause of all of the tests.
     pub cause: Cause,
     /// The ID of the part that has the unwritten task, or else the first test.
     pub part: Option<String>,
     /// The tests, in the order of `lab.toml`. There may be none for a file that is missing or does not compile.
-    pub tests: Vec<&'a TestScore>,
+    pub tests: Vec<FailedTest<'a>>,
 }
 
 impl FailureGroup<'_> {
     /// Returns the points that the tests have cost.
     pub fn lost_points(&self) -> u32 {
-        self.tests.iter().map(|test| test.possible.saturating_sub(test.points)).sum()
+        self.tests.iter().map(|test| test.score.possible.saturating_sub(test.score.points)).sum()
+    }
+
+    /// Returns the wordings of the tests, without repetitions.
+    pub fn wordings(&self) -> BTreeSet<&str> {
+        self.tests.iter().map(|test| test.wording.as_str()).collect()
     }
 }
 
@@ -86,29 +111,23 @@ struct UntestedFile {
 pub fn failure_groups<'a>(lab: &Lab, score: &'a SubmissionScore) -> Vec<FailureGroup<'a>> {
     let files = untested_files(lab, score);
     let failed = score.tests.iter().filter(|test| !test.passed()).map(|test| {
-        let cause = cause_of(lab, test, &files);
-        ((cause.kind, cause.key.clone()), (cause, test))
+        let (cause, wording) = cause_of(lab, test, &files);
+        (cause, FailedTest { score: test, wording })
     });
 
     let mut groups = Vec::new();
-    for ((kind, key), failures) in show::grouped(failed) {
-        let (cause, first) = &failures[0];
-        let part_of_task = if kind == Kind::Unwritten { regions::part_of_task(&key) } else { None };
-        groups.push(FailureGroup {
-            cause: cause.clone(),
-            part: Some(part_of_task.unwrap_or_else(|| first.part.clone())),
-            tests: failures.iter().map(|(_, test)| *test).collect(),
-        });
+    for (cause, tests) in show::grouped(failed) {
+        let part_of_task =
+            if cause.kind == Kind::Unwritten { regions::part_of_task(&cause.key) } else { None };
+        let part = part_of_task.unwrap_or_else(|| tests[0].score.part.clone());
+        groups.push(FailureGroup { cause, part: Some(part), tests });
     }
 
     for file in &files {
-        if groups.iter().all(|group| group.cause.key != file.reason) {
+        let cause = Cause { kind: Kind::Untested, key: file.reason.to_owned() };
+        if groups.iter().all(|group| group.cause != cause) {
             let part = lab.sheet.parts.iter().find(|part| part.files.contains(&file.path));
-            groups.push(FailureGroup {
-                cause: titled(Kind::Untested, file.reason),
-                part: part.map(|part| part.id.clone()),
-                tests: Vec::new(),
-            });
+            groups.push(FailureGroup { cause, part: part.map(|part| part.id.clone()), tests: Vec::new() });
         }
     }
     groups
@@ -136,7 +155,8 @@ fn source_of(lab: &Lab, file: &str) -> String {
     format!("{solution}{stub}")
 }
 
-fn cause_of(lab: &Lab, test: &TestScore, files: &[UntestedFile]) -> Cause {
+/// Returns the cause of a failed `test`, and its wording.
+fn cause_of(lab: &Lab, test: &TestScore, files: &[UntestedFile]) -> (Cause, String) {
     if test.verdict == Verdict::NotRun {
         return titled(Kind::Untested, NOT_RUN);
     }
@@ -156,13 +176,13 @@ fn cause_of(lab: &Lab, test: &TestScore, files: &[UntestedFile]) -> Cause {
     match broken_rule(test) {
         Some(rule) => {
             let key = rule_number(&rule).unwrap_or_else(|| without_values(&rule));
-            Cause { kind: Kind::Rule, key, title: rule }
+            (Cause { kind: Kind::Rule, key }, rule)
         }
-        None => Cause { kind: Kind::Test, key: test.test.clone(), title: test.proves.clone() },
+        None => (Cause { kind: Kind::Test, key: test.test.clone() }, test.proves.clone()),
     }
 }
 
-fn cause_of_todo(lab: &Lab, message: &str, files: &[UntestedFile]) -> Cause {
+fn cause_of_todo(lab: &Lab, message: &str, files: &[UntestedFile]) -> (Cause, String) {
     // A test may quote the message within a program's output, and proptest adds a period.
     let message = message.split(['\\', '"']).next().unwrap_or_default();
     let mut task = message.trim_end_matches('.').to_owned();
@@ -179,9 +199,9 @@ fn cause_of_todo(lab: &Lab, message: &str, files: &[UntestedFile]) -> Cause {
     }
 }
 
-/// Returns a cause that its title identifies.
-fn titled(kind: Kind, title: &str) -> Cause {
-    Cause { kind, key: title.to_owned(), title: title.to_owned() }
+/// Returns a cause whose only wording is `title`.
+fn titled(kind: Kind, title: &str) -> (Cause, String) {
+    (Cause { kind, key: title.to_owned() }, title.to_owned())
 }
 
 /// Returns the rule that the failure of `test` names. A panic names one only if its message starts with a rule's number.
@@ -216,7 +236,7 @@ fn rule_number(rule: &str) -> Option<String> {
 /// Removes from `rule` what a test may have filled in: quoted text, anything in brackets, and words with a digit.
 ///
 /// For example, `request 3 is answered (seed 17)` becomes `request … is answered`.
-pub fn without_values(rule: &str) -> String {
+fn without_values(rule: &str) -> String {
     let unquoted = rule.split('"').step_by(2).collect::<Vec<_>>().join("…");
 
     let mut pieces: Vec<&str> = unquoted.split('`').collect();
@@ -307,7 +327,8 @@ mod tests {
             for group in failure_groups(&self.lab, score) {
                 let part = group.part.as_deref().unwrap();
                 let label = group.cause.kind.label();
-                lines.push(format!("{}, {part}, {label}: {}", group.lost_points(), group.cause.title));
+                let title = group.cause.title(group.wordings().into_iter());
+                lines.push(format!("{}, {part}, {label}: {title}", group.lost_points()));
             }
             lines
         }
@@ -330,6 +351,10 @@ mod tests {
             ["rule 5: the request is first", "rule 5 (ii): p1 has not sent a message yet"],
             ["a refresh of bucket 3 restarts its timer", "a refresh of bucket 17 restarts its timer"],
             ["a replica has a timer (put, get; round 1)", "a replica has a timer (put (twice); round 2)"],
+            [
+                "a request is answered (poll, at ipc:///tmp/a)",
+                "a request is answered (async, at ipc:///tmp/b)",
+            ],
             ["the mean of [1, 2], rounded", "the mean of [], rounded"],
             ["the payload \"a (b\" is answered", "the payload \"\" is answered"],
             ["`cpu load=1` is a valid line", "`disk,host=a free=true` is a valid line"],
@@ -381,6 +406,20 @@ mod tests {
         ]);
 
         assert_eq!(course.groups(&score), ["1, b, Test failed: One.", "2, b, Test failed: Two."]);
+    }
+
+    #[test]
+    fn hang_counts_for_a_rule_only_if_it_names_one() {
+        let course = Course::new();
+        let score = course.score([
+            (Verdict::Failed, "a program made no progress\n  expected: it exits\n  got: timed out"),
+            (Verdict::Failed, "rule broken: a request is answered\n  expected: a reply\n  got: timed out"),
+        ]);
+
+        assert_eq!(
+            course.groups(&score),
+            ["1, b, Test failed: One.", "2, b, Rule broken: a request is answered"]
+        );
     }
 
     #[test]

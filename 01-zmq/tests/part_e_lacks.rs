@@ -122,7 +122,7 @@ fn part_e_dropped_pull_socket_keeps_its_connections_open() {
 
 /// Without a peer, PUSH, DEALER and REQ return the message in an error.
 #[test]
-fn part_e_send_without_a_peer_fails_immediately() {
+fn part_e_send_without_a_peer_fails_except_on_pub_which_drops() {
     run_test(async {
         let mut results = Vec::new();
         results.push(PushSocket::new().send("a".into()).await);

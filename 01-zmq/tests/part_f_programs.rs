@@ -166,7 +166,7 @@ fn refused(args: &[&str], fragments: &[&str]) {
 
 /// Each mistake in starting a program gives one error line and exit status 2.
 #[test]
-fn part_f_usage_errors_print_one_line_and_exit_with_status_2() {
+fn part_f_startup_errors_print_one_line_and_exit_with_status_2() {
     let (mut service, at) = discovery(&["-P", "2", "-S", "1", "-c", CONFIG]);
     let port = at.rsplit(':').next().expect("a port");
     refused(&["discovery", "-p", port, "-c", CONFIG], &["could not listen", port, "-p"]);

@@ -111,7 +111,7 @@ fn expect_report(rule: &str, got: Vec<Sent<Message<Bank>>>, snapshot: SnapshotId
 
 /// A process that initiates no snapshot stays idle, which shows that the setup works.
 #[test]
-fn part_d_process_records_nothing_without_a_snapshot() {
+fn part_d_process_stays_idle_if_it_initiates_no_snapshot() {
     let (mut solo, sent) = p2_with_snapshots(0);
 
     let rule = "a process that initiates no snapshot stays idle";

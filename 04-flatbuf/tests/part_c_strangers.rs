@@ -284,7 +284,7 @@ fn part_c_oversized_buffer_is_rejected_before_it_is_read() {
 
 /// Prefixes of five golden buffers are rejected exactly when the verifier rejects them, with its error.
 #[test]
-fn part_c_truncated_buffer_is_rejected_with_the_verifier_error() {
+fn part_c_truncated_buffer_gets_the_same_verdict_as_the_verifier() {
     for bytes in [DATA, END] {
         for length in 0..=bytes.len() {
             let got = topic::read(&bytes[..length], &limits()).map(|topic| topic::to_sample(&topic));

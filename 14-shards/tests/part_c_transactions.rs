@@ -492,6 +492,26 @@ fn part_c_committed_lock_is_resolved_without_waiting() {
     store.settle();
     let rule = "a reader asks the primary shard and rolls a committed lock forward, without waiting";
     store.expect(rule, "x=[c1] y=[c1] z=[c1]", &store.values(reader));
+
+    // A reader meets the locks. Before its request for the decision arrives, they are resolved and the decision
+    // is discarded.
+    let (mut store, writer) = with_writer();
+    store.hold(|packet| packet.cleans_up() || packet.command.name() == "Status");
+    store.await_commit(writer);
+    let reader = store.begin(reading("x y z"));
+    store.settle();
+
+    store.hold(move |packet| packet.client == reader.0);
+    store.run_until("a committed transaction resolves its own locks", |store| store.locked_keys().is_empty());
+    store.change_shards(|shard, timestamp| {
+        shard.decisions.clear();
+        shard.safe_point = timestamp;
+    });
+    store.release();
+    store.settle();
+
+    let rule = "after Forgotten, a blocked command is sent again without waiting";
+    store.expect(rule, "x=[c1] y=[c1] z=[c1]", &store.values(reader));
 }
 
 /// 18 transactions start at once, and each appends to two of the same three keys.

@@ -342,17 +342,19 @@ fn part_e_mover_follows_joins_and_leaves() {
 /// A mover is idle for 10 poll intervals, and then a group joins or leaves. This happens 3 times.
 #[test]
 fn part_e_mover_makes_only_the_planned_moves() {
+    // The interval differs from that of the other tests, so that no constant can replace it.
+    let poll_interval = Duration::from_millis(270);
     // A shard's epoch counts its moves.
     let count_moves =
         |store: &Store| store.placement().shards.iter().map(|at| at.epoch as usize).sum::<usize>();
     let mut store = Store::new(Isolation::Serializable);
-    store.spawn(|client| client.start_mover(POLL_INTERVAL));
+    store.spawn(|client| client.start_mover(poll_interval));
     let mut planned = 0;
 
     for change in [Join(GroupId(3)), Leave(GroupId(1)), Leave(GroupId(3))] {
-        store.run_for(POLL_INTERVAL / 3);
+        store.run_for(poll_interval / 3);
         let already_sent = store.sent.len();
-        store.run_for(POLL_INTERVAL * 10);
+        store.run_for(poll_interval * 10);
         let sent: Vec<_> = store.sent[already_sent..].iter().map(|packet| packet.command.name()).collect();
         let rule = "an idle mover queries the directory once per poll_interval, here for 10 intervals";
         store.expect(rule, vec!["Query"; 10], sent);
@@ -360,7 +362,7 @@ fn part_e_mover_makes_only_the_planned_moves() {
         store.case = format!("after {change:?}");
         store.administer(change);
         planned += plan(store.placement()).len();
-        store.run_for(POLL_INTERVAL);
+        store.run_for(poll_interval);
         let rule =
             "a mover notices a change within poll_interval, and balances the placement without a pause";
         store.expect(rule, true, store.placement().is_balanced());
@@ -420,6 +422,42 @@ fn part_e_mover_follows_the_directory() {
     });
 }
 
+/// Returns a store in which every shard has been written, `g3` has joined, and a mover has started.
+fn with_mover_after_a_join() -> (Store, Handle) {
+    let mut store = Store::new(Isolation::Serializable);
+    store.commit(appending("c x y z"));
+    store.run_for(MOMENT);
+    store.administer(Join(GroupId(3)));
+    let mover = store.spawn(|client| client.start_mover(POLL_INTERVAL));
+    (store, mover)
+}
+
+/// Pauses the mover `first` until both groups of its move have taken part in a later one. They then respond to each
+/// of its commands with `StaleEpoch`, and it is the only mover that is left for the next change.
+fn resume_after_the_shard_has_moved_back(store: &mut Store, first: Handle) {
+    store.case += "Then another mover finishes its move, moves the shard back, rebalances, and crashes. ";
+    store.pause(first);
+    let second = store.spawn(|client| client.start_mover(POLL_INTERVAL));
+    await_balance(store);
+
+    for shard in LAYOUT.all_shards() {
+        if store.placement().assignment(shard).owner == GroupId(3) {
+            let epoch = store.placement().assignment(shard).epoch + 1;
+            store.administer(BeginMove(Move { shard, epoch, to: LAYOUT.initial_owner(shard) }));
+        }
+    }
+    await_balance(store);
+    store.pause(second);
+
+    store.case += "The first mover resumes, and g3 leaves.";
+    store.resume(first);
+    store.administer(Leave(GroupId(3)));
+    let rule = "a mover whose move is over continues with the next moves";
+    store.run_until(rule, |store| store.placement().is_balanced());
+    await_balance(store);
+    store.check_history("c x y z");
+}
+
 /// The first mover stops at every possible step, and a second one must finish its moves.
 #[test]
 fn part_e_another_mover_finishes_the_move() {
@@ -438,8 +476,11 @@ fn part_e_another_mover_finishes_the_move() {
         store.check_history("x y");
     });
 
-    // Pages of different sizes start at different rows. With the last pair, both movers run at the same time.
-    for (first_bytes, second_bytes, crashes) in [(1, 70, true), (70, 100, true), (70, 1, false)] {
+    // Pages of different sizes start at different rows. A page with the whole shard is the last one, but a
+    // destination that already has some rows ignores it. With the last pair, both movers run at the same time.
+    for (first_bytes, second_bytes, crashes) in
+        [(ONE_ROW, 70, true), (70, 100, true), (ONE_ROW, WHOLE_SHARD, true), (70, ONE_ROW, false)]
+    {
         at_every_step(
             || with_mover_and_page_bytes(first_bytes),
             |store, first| {
@@ -455,6 +496,8 @@ fn part_e_another_mover_finishes_the_move() {
             },
         );
     }
+
+    at_every_step(with_mover_after_a_join, resume_after_the_shard_has_moved_back);
 }
 
 /// All shards move while a transaction is interrupted, and take its locks and its decision with them. The

@@ -299,28 +299,31 @@ fn part_f_collector_runs_round_after_round() {
 /// writer must commit, and the reader must still find the version of `y` in its snapshot.
 #[test]
 fn part_f_collector_spares_recent_transactions() {
+    // The interval differs from that of the other tests, so that no constant can replace it.
+    let interval = INTERVAL * 3;
+
     // In the first case, the transaction begins before the collector starts.
     for quarters in 0..14 {
         let mut store = Store::new(Isolation::Serializable);
         store.case = format!("the transaction begins {quarters} quarters of an interval after the collector");
-        store.config.request_timeout = INTERVAL;
+        store.config.request_timeout = interval;
         store.commit(appending("x y"));
         if quarters > 0 {
-            start_collector(&mut store);
-            store.run_for(INTERVAL * quarters / 4);
+            store.spawn(|client| client.start_collector(interval));
+            store.run_for(interval * quarters / 4);
         }
         let transaction = store.begin_reading("x");
         if quarters == 0 {
-            start_collector(&mut store);
+            store.spawn(|client| client.start_collector(interval));
         }
         let reader = store.begin_reading("");
         store.commit(appending("y"));
 
         // The writer waits for 49% of the interval before it prewrites, and holds its locks for another 50%.
-        store.run_for(INTERVAL * 49 / 100);
+        store.run_for(interval * 49 / 100);
         store.hold(Packet::proposes_commit);
         store.write(transaction, &[("c", Some("new")), ("z", Some("new"))]);
-        store.run_for(INTERVAL / 2);
+        store.run_for(interval / 2);
         store.release();
         store.settle();
 

@@ -6,6 +6,7 @@ use crate::model;
 use crate::node::{Node, Output};
 use crate::roles::{Program, Roles};
 use crate::store::output_file;
+use simnet::text::plural;
 use simnet::{Coverage, Monitor, MonitorEvent, Nodes, Time, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,6 +22,9 @@ pub(crate) const PROGRESS: &str = "(5) once faults stop, the job ends";
 pub struct Invariants {
     /// The result of each key in a sequential execution.
     results: Arc<BTreeMap<String, String>>,
+    /// The input, from which a violation explains a wrong result.
+    splits: Arc<[Arc<str>]>,
+    application: Program,
     words: u64,
     reduces: usize,
     visible: BTreeSet<usize>,
@@ -51,6 +55,8 @@ impl Invariants {
         }
         Invariants {
             results: Arc::new(results),
+            splits: splits.into(),
+            application: roles.application,
             words,
             reduces: roles.reduces,
             visible: BTreeSet::new(),
@@ -77,11 +83,18 @@ impl Invariants {
         }
         if lines != expected {
             let index = lines.iter().zip(&expected).take_while(|(line, expected)| line == expected).count();
-            return Err(Violation::new(
-                SEQUENTIAL,
-                describe_line(&file, &expected, index),
-                describe_line(&file, &lines, index),
-            ));
+            let mut expected_text = describe_line(&file, &expected, index);
+            if let Some(line) = expected.get(index)
+                && let Some((key, _)) = line.split_once(' ')
+            {
+                expected_text += &format!("\n{}", self.describe_occurrences(key));
+            }
+
+            let mut got = describe_line(&file, &lines, index);
+            if let Some(cause) = self.explain_counts(partition, &lines) {
+                got += &format!("\n{cause}");
+            }
+            return Err(Violation::new(SEQUENTIAL, expected_text, got));
         }
 
         if executions.len() > 1 {
@@ -90,6 +103,68 @@ impl Invariants {
             return Err(Violation::new(ONE_EXECUTION, "lines of one execution", got));
         }
         Ok(())
+    }
+
+    /// Describes how often `key` occurs in each split that has it.
+    fn describe_occurrences(&self, key: &str) -> String {
+        let mut places = Vec::new();
+        for (split, text) in self.splits.iter().enumerate() {
+            let count = model::words(text).filter(|word| *word == key).count();
+            if count > 0 {
+                places.push(format!("{} in split {split}", plural(count, "time")));
+            }
+        }
+        format!("`{key}` occurs {}", places.join(", "))
+    }
+
+    /// Names the splits whose loss or repetition alone would result in exactly the word counts in `lines`, if any.
+    fn explain_counts(&self, partition: usize, lines: &[&str]) -> Option<String> {
+        if self.application != Program::WordCount {
+            return None;
+        }
+
+        // The surplus of a key is its count in the file minus its count in the input.
+        let mut surplus: BTreeMap<&str, i64> = BTreeMap::new();
+        for line in lines {
+            let (key, count) = line.split_once(' ')?;
+            let count: u32 = count.parse().ok()?;
+            *surplus.entry(key).or_default() += i64::from(count);
+        }
+        for text in self.splits.iter() {
+            for (key, count) in self.count_words(text, partition) {
+                *surplus.entry(key).or_default() -= count;
+            }
+        }
+        surplus.retain(|_, count| *count != 0);
+        if surplus.is_empty() {
+            return None;
+        }
+        let deficit: BTreeMap<&str, i64> = surplus.iter().map(|(key, count)| (*key, -count)).collect();
+
+        let mut causes = Vec::new();
+        for (split, text) in self.splits.iter().enumerate() {
+            let counts = self.count_words(text, partition);
+            if counts == surplus {
+                causes.push(format!("split {split} is counted twice"));
+            } else if counts == deficit {
+                causes.push(format!("split {split} is missed"));
+            }
+        }
+        if causes.is_empty() {
+            return None;
+        }
+        Some(format!("the file has the counts that result if {}", causes.join(", or if ")))
+    }
+
+    /// Counts the words of `text` that belong to `partition`.
+    fn count_words<'a>(&self, text: &'a str, partition: usize) -> BTreeMap<&'a str, i64> {
+        let mut counts = BTreeMap::new();
+        for word in model::words(text) {
+            if model::partition(word, self.reduces) == partition {
+                *counts.entry(word).or_default() += 1;
+            }
+        }
+        counts
     }
 
     fn check_end(&self, words: u64) -> Result<(), Violation> {

@@ -4,7 +4,7 @@ mod harness;
 
 use harness::{
     DEADLINE, TIMEOUT, begin, executions, finish, finish_within, is_map_start, is_reduce_start,
-    limit_executions, lose_map_output, restart, wait_for, wait_for_map, wait_for_reduce,
+    limit_executions, lose_map_output, restart, steps_of, wait_for, wait_for_map, wait_for_reduce,
 };
 use mapreduce::{Node, Output, Roles, Task};
 use serde_json::{Value, json};
@@ -56,8 +56,11 @@ fn check_late_maps(sim: &mut Sim<Node>, maps: usize) {
             && !ended.contains(&task)
             && 2 * ended.len() >= maps
         {
-            let got =
-                format!("{task} has run for {age:.1?} without a backup, and {} is idle", sim.name(idle));
+            let got = format!(
+                "{task} has run for {age:.1?} without a backup, and {} is idle\n{}",
+                sim.name(idle),
+                steps_of(sim, task)
+            );
             sim.violate(Violation::new(
                 BACKED_UP,
                 "a backup after at most 4 times the median of about 1 s",
@@ -309,26 +312,59 @@ fn run_with_one_fast_worker(slow_tasks: &str, trial: &Trial) -> Sim<Node> {
     });
     let mut sim = begin(keys, trial);
     finish(&mut sim);
-    check_no_backup_once_most_tasks_are_slow(&mut sim);
+    check_no_backup_once_most_tasks_are_slow(&mut sim, "w16", &BTreeSet::new());
+    sim
+}
+
+/// Runs three rounds of reduce tasks, for which 6 workers take 3 s each. The fast w7 is up only for about 3 tasks of
+/// 0.5 s, from `delay` after the start of the phase. In the last round, most workers are idle.
+///
+/// If w7 works in the first round, its tasks are the middle ones in the order of assignment. If it works in the second,
+/// they are the middle ones in the order of completion. In neither case is their duration the median.
+fn run_with_fast_tasks_in_the_middle(delay: Duration, trial: &Trial) -> Sim<Node> {
+    let keys = json!({
+        "workers": 7, "maps": 1, "reduces": 17, "reduce_time": "500ms", "replicas": 0,
+        "block_bytes": 10_000, "backups": true, "stragglers": 6, "slowdown": 6, "slow_tasks": "reduce",
+    });
+    let mut sim = begin(keys, trial);
+    let fast_worker = sim.nodes().find(|node| sim.name(*node) == "w7").expect("the job has 7 workers");
+
+    // The fast worker misses the map phase, so that its second crash loses no map output.
+    wait_for_map(&mut sim);
+    sim.crash(fast_worker, DiskOutcome::Wipe);
+    wait_for_reduce(&mut sim);
+    sim.run_for(delay);
+    sim.restart(fast_worker);
+    sim.run_for(Duration::from_millis(1_900));
+    sim.crash(fast_worker, DiskOutcome::Wipe);
+
+    let mut maybe_interrupted = BTreeSet::new();
+    for (task, workers) in executions(&sim) {
+        if workers.contains(&fast_worker) {
+            maybe_interrupted.insert(task);
+        }
+    }
+    finish(&mut sim);
+    check_no_backup_once_most_tasks_are_slow(&mut sim, "w7", &maybe_interrupted);
     sim
 }
 
 /// Checks that no task starts again once most completed tasks of its kind have run only on the slow workers. The
-/// median is then the duration of a slow task, so every execution is on time.
-fn check_no_backup_once_most_tasks_are_slow(sim: &mut Sim<Node>) {
+/// median is then the duration of a slow task, so every execution is on time. The `exempt` tasks may start again.
+fn check_no_backup_once_most_tasks_are_slow(sim: &mut Sim<Node>, fast_worker: &str, exempt: &BTreeSet<Task>) {
     let mut started = BTreeSet::new();
     let mut fast = BTreeSet::new();
     let mut slow_ends = BTreeMap::new();
     for timed in sim.outputs().to_vec() {
         match timed.output {
-            Output::Ended { task } if sim.name(timed.node) == "w16" => {
+            Output::Ended { task } if sim.name(timed.node) == fast_worker => {
                 fast.insert(task);
                 slow_ends.remove(&task);
             }
             Output::Ended { task } if !fast.contains(&task) => {
                 slow_ends.entry(task).or_insert(timed.at);
             }
-            Output::Started { task, .. } if !started.insert(task) => {
+            Output::Started { task, .. } if !started.insert(task) && !exempt.contains(&task) => {
                 // The coordinator may not know yet of the tasks that have just ended.
                 let known = slow_ends.iter().filter(|(_, end)| timed.at - **end > 2 * TIMEOUT);
                 let slow_count = known.filter(|(other, _)| is_same_kind(**other, task)).count();
@@ -337,7 +373,8 @@ fn check_no_backup_once_most_tasks_are_slow(sim: &mut Sim<Node>) {
                     let expected = format!(
                         "no backup, because {slow_count} tasks took 3 s, and {fast_count} took 0.5 s"
                     );
-                    let got = format!("a backup of {task} on {}", sim.name(timed.node));
+                    let got =
+                        format!("a backup of {task} on {}\n{}", sim.name(timed.node), steps_of(sim, task));
                     sim.violate(Violation::new(ON_TIME, expected, got));
                 }
             }
@@ -352,12 +389,14 @@ fn is_same_kind(one: Task, other: Task) -> bool {
 
 #[test]
 fn part_e_task_that_is_on_time_gets_no_backup() {
-    Campaign::new(this_test!()).seeds(36).run(|trial| match trial.seed % 18 {
+    Campaign::new(this_test!()).seeds(40).run(|trial| match trial.seed % 20 {
         0 => run_with_idle_workers("40s", "1s", trial),
         1..5 => run_with_idle_workers("500ms", "3s", trial),
         5..8 => kill_the_workers_of_one_task(trial),
         16 => run_with_one_fast_worker("map", trial),
         17 => run_with_one_fast_worker("reduce", trial),
+        18 => run_with_fast_tasks_in_the_middle(2 * TIMEOUT, trial),
+        19 => run_with_fast_tasks_in_the_middle(Duration::from_millis(3_600), trial),
         // A recomputation is on time too, however long ago its task first started.
         _ => {
             let keys = json!({"workers": 6, "maps": 8, "reduces": 18, "map_time": "2s", "replicas": 0, "backups": true});
@@ -433,7 +472,11 @@ fn check_local_splits_come_first(sim: &mut Sim<Node>, since: usize, mut ready: B
         } else if was_ready && let Some(remote) = remote_tasks.get(&timed.node) {
             let worker = sim.name(timed.node);
             let expected = format!("{worker} starts {task} first, because it has that split");
-            let got = format!("{worker} starts {remote} first, whose split it does not have");
+            let got = format!(
+                "{worker} starts {remote} first, whose split it does not have\n{}\n{}",
+                steps_of(sim, *remote),
+                steps_of(sim, task)
+            );
             sim.violate(Violation::new("a worker gets a local split if one is ready", expected, got));
         }
     }

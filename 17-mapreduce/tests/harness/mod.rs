@@ -103,6 +103,29 @@ pub fn executions(sim: &Sim<Node>) -> BTreeMap<Task, Vec<NodeId>> {
     executions
 }
 
+/// Lists the starts and ends of the executions of `task`, one per line. A failure that names a task includes them,
+/// because they may be long before the last steps of the run.
+pub fn steps_of(sim: &Sim<Node>, task: Task) -> String {
+    const MAX_STEPS: usize = 8;
+
+    let mut lines = Vec::new();
+    for timed in sim.outputs() {
+        let event = match timed.output {
+            Output::Started { task: started, .. } if started == task => "Started",
+            Output::Ended { task: ended } if ended == task => "Ended",
+            _ => continue,
+        };
+        lines.push(format!("at {} on {}: {event} {task:?}", timed.at, sim.name(timed.node)));
+    }
+
+    if lines.len() > MAX_STEPS {
+        let omitted = lines.len() - MAX_STEPS;
+        lines.truncate(MAX_STEPS);
+        lines.push(format!("and {omitted} more"));
+    }
+    lines.join("\n")
+}
+
 /// Checks that no task has been started more often than `limit` allows. It receives the task and its first
 /// worker.
 pub fn limit_executions(sim: &mut Sim<Node>, rule: &str, limit: impl Fn(Task, NodeId) -> usize) {
@@ -111,7 +134,8 @@ pub fn limit_executions(sim: &mut Sim<Node>, rule: &str, limit: impl Fn(Task, No
         if workers.len() > limit {
             let names: Vec<&str> = workers.iter().map(|worker| sim.name(*worker)).collect();
             let expected = format!("at most {} of {task}", simnet::text::plural(limit, "execution"));
-            let got = format!("{} executions, on {}", workers.len(), names.join(", "));
+            let got =
+                format!("{} executions, on {}\n{}", workers.len(), names.join(", "), steps_of(sim, task));
             sim.violate(Violation::new(rule, expected, got));
         }
     }

@@ -6,13 +6,46 @@
 //! `reaching` and `firing` name the coverage goals and faults that some run must include.
 
 use multipaxos::design::Node;
-use multipaxos::harness::{run, run_with};
+use multipaxos::harness::{Harness, run, run_with, status};
 use multipaxos::nemesis;
 use multipaxos::rules::{LEADER_CHANGED, VALUE_REPLACED};
 use multipaxos::search::{Scope, search};
 use multipaxos::setup::{Roles, silent_storm, storm};
-use simnet::{Campaign, Chance, Delay, NetworkConditions, this_test};
+use simnet::{Campaign, Chance, Delay, Fault, NetworkConditions, NodeId, this_test};
 use std::time::Duration;
+
+/// The time within which a sync and the delivery of a message complete.
+const MAX_DELAY: Duration = Duration::from_millis(15);
+
+/// Returns a fault that drops the messages between `one` and `other`. Other nodes still reach both groups.
+fn separation(cluster: &Harness<'_, Node>, one: &[NodeId], other: &[NodeId]) -> Fault {
+    Fault::Partition { sides: vec![cluster.names(one), cluster.names(other)] }
+}
+
+/// Runs until the log of `server` reaches `slot`, or for at most 100 ms.
+fn await_slot(cluster: &mut Harness<'_, Node>, server: NodeId, slot: u64) {
+    let within = Duration::from_millis(100);
+    cluster.sim.run_until(within, |sim| status(sim, server).is_some_and(|status| status.last_slot >= slot));
+}
+
+/// Makes the followers miss the command of the first client, and receive that of the second. In a design that
+/// accepts slots out of order, their logs then have a gap.
+fn leave_gap(cluster: &mut Harness<'_, Node>, leader: NodeId, followers: &[NodeId]) {
+    let first_pause = cluster.pause(cluster.clients[0]);
+    let second_pause = cluster.pause(cluster.clients[1]);
+    cluster.sim.run_for(Duration::from_millis(100));
+    let gap = cluster.status(leader).map_or(0, |status| status.last_slot) + 1;
+
+    let fault = separation(cluster, &[leader], followers);
+    let outage = cluster.sim.begin(fault);
+    cluster.sim.end(first_pause);
+    await_slot(cluster, leader, gap);
+    cluster.sim.run_for(MAX_DELAY);
+    cluster.sim.end(outage);
+
+    cluster.sim.end(second_pause);
+    await_slot(cluster, followers[0], gap + 1);
+}
 
 /// One leader after another crashes, until only a bare majority is left. That majority must keep answering.
 #[test]
@@ -45,6 +78,31 @@ fn part_b_survives_the_failure_of_a_minority() {
             cluster.must_apply(&majority, decided);
         })
     });
+
+    // The first or the last 3 of 7 servers crash. The client must find the leader among the others.
+    Campaign::new(this_test!()).seeds(4).run(|trial| {
+        let servers = 7;
+        let clients = 1;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| {
+            cluster.must_answer_all(1);
+            let mut victims = cluster.servers.clone();
+            if trial.seed.is_multiple_of(2) {
+                victims.reverse();
+            }
+            victims.truncate(cluster.max_failures());
+            for victim in victims {
+                cluster.crash(victim);
+            }
+
+            // The client times out, so it tries other servers even if the leader has survived.
+            let fault = separation(cluster, &cluster.clients, &cluster.servers);
+            let outage = cluster.sim.begin(fault);
+            cluster.sim.run_for(Duration::from_secs(1));
+            cluster.sim.end(outage);
+
+            cluster.must_answer_all(3);
+        })
+    });
 }
 
 /// The leader and the only client are partitioned with too few followers for a majority. The client must get
@@ -52,7 +110,7 @@ fn part_b_survives_the_failure_of_a_minority() {
 #[test]
 fn part_b_no_write_is_answered_without_a_majority() {
     Campaign::new(this_test!()).seeds(12).run(|trial| {
-        let servers = 3 + (trial.seed % 3) as u32;
+        let servers = 3 + (trial.seed % 5) as u32;
         let clients = 1;
         run::<Node>(trial, Roles::new(servers, clients), |cluster| {
             // The client has just received its third response, and its fourth command is a Put.
@@ -123,6 +181,29 @@ fn part_b_tolerates_lost_and_duplicated_messages() {
             cluster.must_converge();
         })
     });
+
+    // A new leader must fill a gap with a no-op, and its first messages are lost.
+    Campaign::new(this_test!()).seeds(6).reaching(&[LEADER_CHANGED]).run(|trial| {
+        let servers = 3;
+        let clients = 2;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| {
+            cluster.must_answer_all(3);
+            let leader = cluster.must_have_leader();
+            let followers = cluster.others(leader);
+            leave_gap(cluster, leader, &followers);
+            cluster.crash(leader);
+
+            // The outage is too short for another election, whose winner would propose the no-op again.
+            cluster.must_have_leader();
+            let fault = separation(cluster, &followers[..1], &followers[1..]);
+            let outage = cluster.sim.begin(fault);
+            cluster.sim.run_for(2 * MAX_DELAY);
+            cluster.sim.end(outage);
+
+            cluster.must_answer_all(3);
+            cluster.must_converge();
+        })
+    });
 }
 
 /// One of three servers misses some commands, and returns just as the leader crashes. The two remaining
@@ -149,6 +230,39 @@ fn part_b_lagging_server_does_not_prevent_an_election() {
 
             cluster.must_answer_all(3);
             cluster.must_converge();
+        })
+    });
+
+    // The server misses 300 commands, which may be more than a design puts in one message. It may take its time
+    // to catch up, but no decided value may be skipped or replaced (invariants 4 to 6).
+    Campaign::new(this_test!()).seeds(6).run(|trial| {
+        let servers = 3;
+        let clients = 10;
+        let commands_per_client = 30;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| {
+            cluster.must_answer_all(1);
+            let leader = cluster.must_have_leader();
+            let lagging = cluster.others(leader)[0];
+            let majority = cluster.others(lagging);
+
+            // With a fast clock, the server returns as a candidate. With a slow one, it is still a follower.
+            let does_leader_crash = trial.seed.is_multiple_of(2);
+            let speed_percent = if does_leader_crash { 200 } else { 10 };
+            cluster.set_clock_speed(lagging, speed_percent);
+            cluster.sim.run_for(Duration::from_millis(150));
+
+            let fault = separation(cluster, &[lagging], &majority);
+            let outage = cluster.sim.begin(fault);
+            cluster.must_answer_all(commands_per_client);
+            let decided = cluster.status(leader).map_or(0, |status| status.applied);
+            if does_leader_crash {
+                cluster.crash(leader);
+            }
+            cluster.sim.end(outage);
+
+            cluster.sim.run_until(Duration::from_secs(2), |sim| {
+                status(sim, lagging).is_some_and(|status| status.applied >= decided)
+            });
         })
     });
 }

@@ -41,6 +41,15 @@ fn part_d_retried_command_is_executed_once() {
         run::<Node>(trial, roles, |cluster| lose_responses(cluster, |_| {}))
     });
 
+    // The servers must keep the sessions of many clients. More keys keep the history quick to check.
+    Campaign::new(this_test!()).seeds(2).run(|trial| {
+        let servers = 3;
+        let clients = 20;
+        let mut roles = Roles::new(servers, clients).workload(Workload::Mixed);
+        roles.keys = 40;
+        run::<Node>(trial, roles, |cluster| lose_responses(cluster, |_| {}))
+    });
+
     // Old requests arrive again, after their clients have completed later commands.
     Campaign::new(this_test!()).seeds(15).firing(&["replay"]).run(|trial| {
         run::<Node>(trial, Roles::from_seed(trial.seed).workload(Workload::Mixed), |cluster| {

@@ -31,6 +31,14 @@ fn part_c_large_cluster_survives_partitions() {
     let flags = "-w broadcast --node-count 25 --time-limit 6 --rate 30 --latency 100 \
                  --nemesis partition --nemesis-interval 6";
     check(this_test!(), 2, flags);
+
+    // With about 3 values, most nodes get none from a client, and must still help to repair the others.
+    let few_values = "-w broadcast --node-count 25 --time-limit 2 --rate 3 \
+                      --nemesis partition --nemesis-interval 200 --extend-faults 1";
+    for_each_seed(this_test!(), 5, |seed| {
+        // So few requests may all be reads, and the verdict is then unknown.
+        seed.run_unless_broken(few_values);
+    });
 }
 
 #[test]
@@ -38,6 +46,11 @@ fn part_c_long_partition_causes_no_flood_of_retries() {
     let flags =
         "-w broadcast --node-count 5 --time-limit 40 --rate 30 --nemesis partition --nemesis-interval 80";
     for_each_seed(this_test!(), 2, |seed| seed.check_messages(&seed.run(flags), 8));
+
+    // One node misses 1,000 to 2,000 values, and must get all of them within 5 s.
+    let large_backlog = "-w broadcast --node-count 3 --time-limit 20 --rate 300 \
+                         --nemesis partition --nemesis-interval 200 --extend-faults 1";
+    check(this_test!(), 1, large_backlog);
 }
 
 #[test]

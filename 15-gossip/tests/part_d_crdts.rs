@@ -12,6 +12,10 @@ const STORM: &str = "--latency 200 --latency-dist uniform --nemesis storm,duplic
 #[test]
 fn part_d_set_converges_after_partitions() {
     check_each(this_test!(), 3, &format!("-w g-set {CLUSTER}"), &PARTITIONS);
+
+    // The set grows to about 500 elements, which may be more than a design puts in one message.
+    let large_set = "--rate 100 --nemesis partition --nemesis-interval 200 --extend-faults 1";
+    check(this_test!(), 1, &format!("-w g-set {CLUSTER} {large_set}"));
 }
 
 #[test]

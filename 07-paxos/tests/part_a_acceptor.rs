@@ -37,9 +37,68 @@ fn accepted(proposal: Proposal) -> [(NodeId, Message); 3] {
     [proposal.ballot.proposer, LEARNERS[0], LEARNERS[1]].map(|to| (to, Message::Accepted(proposal.clone())))
 }
 
-/// Asserts that the `expected` messages were sent, in any order, and that no other message contradicts them.
+const PROMISE_RULE: &str = "phase 1b: a Prepare that is not below the promise gets a Promise";
+const REPORT_RULE: &str = "(9) a Promise reports the accepted proposal with the highest ballot";
+
+/// The rules that a wrong reply can break.
+struct Rules<'a> {
+    /// Why the acceptor must grant or refuse the request.
+    decision: &'a str,
+    /// Why a `Promise` must report the expected proposal.
+    report: &'a str,
+    /// Text that follows the rule, to describe the earlier messages.
+    situation: &'a str,
+}
+
+impl Rules<'_> {
+    /// Returns the rule that `got` breaks, given that it differs from `expected`.
+    fn broken_by(&self, expected: &[(NodeId, Message)], got: &[(NodeId, Message)]) -> &str {
+        let Some((_, reply)) = expected.first() else { return self.decision };
+        for (_, message) in got {
+            match (reply, message) {
+                (Message::Promise { ballot, .. }, Message::Promise { ballot: other, .. })
+                | (Message::Nack { ballot, .. }, Message::Nack { ballot: other, .. })
+                    if ballot != other =>
+                {
+                    return "a reply has the ballot of its request";
+                }
+                (Message::Promise { .. }, Message::Promise { .. }) if reply != message => return self.report,
+                (Message::Nack { .. }, Message::Nack { .. }) if reply != message => {
+                    return "a Nack reports the highest ballot that binds the acceptor";
+                }
+                (Message::Accepted(_), Message::Accepted(_)) if reply != message => {
+                    return "phase 2b: an Accepted has the proposal of its Accept";
+                }
+                _ => {}
+            }
+        }
+
+        let is_decided = got.iter().any(|(_, message)| message == reply);
+        if !is_decided || expected.iter().all(|message| got.contains(message)) {
+            self.decision
+        } else if matches!(reply, Message::Accepted(_)) {
+            "phase 2b: Accepted is sent to the proposer and to every learner"
+        } else {
+            "a reply is sent to the proposer"
+        }
+    }
+}
+
+/// Checks a reply, which `rule` requires to be a grant or a refusal.
 #[track_caller]
 fn expect(rule: &str, sent: Vec<Sent<Message>>, expected: &[(NodeId, Message)]) {
+    expect_reply(&Rules { decision: rule, report: REPORT_RULE, situation: "" }, sent, expected);
+}
+
+/// Checks a `Promise`, whose reported proposal `rule` determines.
+#[track_caller]
+fn expect_report(rule: &str, sent: Vec<Sent<Message>>, expected: &[(NodeId, Message)]) {
+    expect_reply(&Rules { decision: PROMISE_RULE, report: rule, situation: "" }, sent, expected);
+}
+
+/// Asserts that the `expected` messages were sent, in any order, and that no other message contradicts them.
+#[track_caller]
+fn expect_reply(rules: &Rules<'_>, sent: Vec<Sent<Message>>, expected: &[(NodeId, Message)]) {
     let got: Vec<_> = sent.into_iter().map(|sent| (sent.to, sent.message)).collect();
     // Copies are harmless, and so is repeating the vote that a Promise reports.
     let is_implied = |message: &Message| {
@@ -51,7 +110,9 @@ fn expect(rule: &str, sent: Vec<Sent<Message>>, expected: &[(NodeId, Message)]) 
     assert!(
         expected.iter().all(|message| got.contains(message))
             && got.iter().all(|(_, message)| is_implied(message)),
-        "rule broken: {rule}\n  expected: {}\n  got: {}",
+        "rule broken: {}{}\n  expected: {}\n  got: {}",
+        rules.broken_by(expected, &got),
+        rules.situation,
         describe(expected),
         describe(&got)
     );
@@ -79,11 +140,7 @@ fn part_a_new_acceptor_sends_nothing_and_sets_no_timer() {
 fn part_a_acceptor_promises_the_first_prepare() {
     let mut acceptor = acceptor();
     let sent = acceptor.receive(P1, prepare(1, P1));
-    expect(
-        "phase 1b: the first ballot is promised, and no accepted proposal is reported",
-        sent,
-        &[(P1, promise(1, P1, None))],
-    );
+    expect("phase 1b: the first ballot is promised", sent, &[(P1, promise(1, P1, None))]);
 }
 
 #[test]
@@ -107,11 +164,7 @@ fn part_a_refuses_a_prepare_below_its_promise() {
     acceptor.receive(P2, prepare(5, P2));
     let sent = acceptor.receive(P1, prepare(4, P1));
     let nack = Message::Nack { ballot: ballot(4, P1), promised: ballot(5, P2) };
-    expect(
-        "(4) a ballot below the promise is refused, with a Nack that has the promised ballot",
-        sent,
-        &[(P1, nack)],
-    );
+    expect("(4) a ballot below the promise is refused with a Nack", sent, &[(P1, nack)]);
     // In equal rounds, the proposer ID decides.
     let sent = acceptor.receive(P1, prepare(5, P1));
     let nack = Message::Nack { ballot: ballot(5, P1), promised: ballot(5, P2) };
@@ -136,7 +189,7 @@ fn part_a_acceptor_sends_accepted_to_proposer_and_learners() {
     acceptor.receive(P1, prepare(1, P1));
     let red = proposal(1, P1, "red");
     let sent = acceptor.receive(P1, Message::Accept(red.clone()));
-    expect("phase 2b: Accepted is sent to the proposer and to every learner", sent, &accepted(red));
+    expect("phase 2b: an Accept in the promised ballot is accepted", sent, &accepted(red));
 }
 
 #[test]
@@ -149,7 +202,7 @@ fn part_a_refuses_an_accept_below_its_promise() {
     let nack = Message::Nack { ballot: ballot(1, P1), promised: ballot(2, P2) };
     expect("(4) an acceptor rejects every ballot below its promise", sent, &[(P1, nack)]);
     let sent = acceptor.receive(P2, prepare(2, P2));
-    expect("(4) a refused proposal is not stored as accepted", sent, &[(P2, promise(2, P2, None))]);
+    expect_report("(4) a refused proposal is not stored as accepted", sent, &[(P2, promise(2, P2, None))]);
     let sent = acceptor.receive(P1, Message::Accept(proposal(2, P1, "red")));
     let nack = Message::Nack { ballot: ballot(2, P1), promised: ballot(2, P2) };
     expect("(4) in equal rounds, an Accept with the lower proposer ID is refused", sent, &[(P1, nack)]);
@@ -184,7 +237,7 @@ fn part_a_reports_the_highest_proposal_it_has_accepted() {
 
     let sent = acceptor.receive(P2, prepare(2, P2));
     let red = Some(proposal(1, P1, "red"));
-    expect(
+    expect_report(
         "(9) a Promise reports the accepted proposal with its original ballot",
         sent,
         &[(P2, promise(2, P2, red))],
@@ -196,18 +249,14 @@ fn part_a_reports_the_highest_proposal_it_has_accepted() {
     acceptor.receive(P1, prepare(3, P1));
     let sent = acceptor.receive(P2, prepare(4, P2));
     let blue = Some(proposal(2, P2, "blue"));
-    expect(
-        "(9) a Promise reports the accepted proposal with the highest ballot",
-        sent,
-        &[(P2, promise(4, P2, blue))],
-    );
+    expect_report(REPORT_RULE, sent, &[(P2, promise(4, P2, blue))]);
 
     // The same value is accepted again in a higher ballot, whose Prepare then arrives late.
     let blue = proposal(5, P1, "blue");
     acceptor.receive(P1, Message::Accept(blue.clone()));
     let sent = acceptor.receive(P1, prepare(5, P1));
     let rule = "(9) a Promise reports the latest ballot in which the value was accepted";
-    expect(rule, sent, &[(P1, promise(5, P1, Some(blue)))]);
+    expect_report(rule, sent, &[(P1, promise(5, P1, Some(blue)))]);
 
     check_all_sequences_of_3_messages();
 }
@@ -249,20 +298,19 @@ fn check_sequence(messages: &[&Message]) {
         let promised = ballot.max(highest_ballot.unwrap_or(ballot));
         highest_ballot = Some(promised);
 
-        let expected = if ballot < promised {
-            vec![(ballot.proposer, Message::Nack { ballot, promised })]
+        let (decision, expected) = if ballot < promised {
+            let nack = Message::Nack { ballot, promised };
+            ("(4) an acceptor rejects every ballot below its promise", vec![(ballot.proposer, nack)])
         } else if let Some(proposal) = proposal {
             last_vote = Some(proposal.clone());
-            accepted(proposal).to_vec()
+            ("phase 2b: an Accept that is not below the promise is accepted", accepted(proposal).to_vec())
         } else {
-            vec![(ballot.proposer, Message::Promise { ballot, accepted: last_vote.clone() })]
+            (PROMISE_RULE, vec![(ballot.proposer, Message::Promise { ballot, accepted: last_vote.clone() })])
         };
 
-        let rule = format!(
-            "(4) and (9) a reply follows from the highest ballot and the last vote, here to the last of {:?}",
-            &messages[..=index]
-        );
-        expect(&rule, acceptor.receive(ballot.proposer, message.clone()), &expected);
+        let situation = format!(" (here: the reply to the last of {:?})", &messages[..=index]);
+        let rules = Rules { decision, report: REPORT_RULE, situation: &situation };
+        expect_reply(&rules, acceptor.receive(ballot.proposer, message.clone()), &expected);
     }
 }
 

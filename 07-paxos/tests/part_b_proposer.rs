@@ -71,16 +71,47 @@ fn accepts(sent: &[Sent<Message>]) -> Vec<(Proposal, NodeId)> {
         .collect()
 }
 
+/// Checks the `Accept`s in `sent`, which `rule` requires to be sent now.
 #[track_caller]
 fn expect_accepts(rule: &str, sent: &[Sent<Message>], proposal: &Proposal, to: &[NodeId]) {
-    let expected: Vec<(Proposal, NodeId)> = to.iter().map(|to| (proposal.clone(), *to)).collect();
+    let value_rule = "phase 2a: if no proposal is reported, an Accept has the first client's value";
+    check_accepts(rule, value_rule, sent, proposal, to);
+}
+
+/// Checks the `Accept`s in `sent`, whose value `rule` determines.
+#[track_caller]
+fn expect_proposed(rule: &str, sent: &[Sent<Message>], proposal: &Proposal, to: &[NodeId]) {
+    let sending_rule = "in phase 2, an Accept is sent to each acceptor until it replies";
+    check_accepts(sending_rule, rule, sent, proposal, to);
+}
+
+/// Asserts that exactly the nodes `to` are sent an `Accept` of `proposal`.
+#[track_caller]
+fn check_accepts(
+    sending_rule: &str,
+    value_rule: &str,
+    sent: &[Sent<Message>],
+    proposal: &Proposal,
+    to: &[NodeId],
+) {
     let got = accepts(sent);
-    assert!(
-        expected.iter().all(|accept| got.contains(accept))
-            && got.iter().all(|accept| expected.contains(accept)),
-        "rule broken: {rule}\n  expected: Accept of {proposal} to {to:?}\n  got: {}",
-        describe(sent)
-    );
+    let has_ballot = got.iter().all(|(accept, _)| accept.ballot == proposal.ballot);
+    let has_value = got.iter().all(|(accept, _)| accept.value == proposal.value);
+    let reaches_all = to.iter().all(|acceptor| got.iter().any(|(_, receiver)| receiver == acceptor));
+    let reaches_no_other = got.iter().all(|(_, receiver)| to.contains(receiver));
+
+    for (rule, holds) in [
+        ("phase 2a: an Accept has the ballot that the acceptors have promised", has_ballot),
+        (value_rule, has_value),
+        (sending_rule, reaches_all),
+        ("an Accept is sent only to acceptors that have not replied", reaches_no_other),
+    ] {
+        assert!(
+            holds,
+            "rule broken: {rule}\n  expected: Accept of {proposal} to {to:?}\n  got: {}",
+            describe(sent)
+        );
+    }
 }
 
 /// Returns whether `sent` contains a `Chosen`.
@@ -96,7 +127,12 @@ fn expect_chosen(rule: &str, sent: &[Sent<Message>], value: &str, clients: &[Nod
     let is_wrong =
         |sent: &Sent<Message>| matches!(sent.message, Message::Chosen { .. }) && sent.message != chosen;
     assert!(
-        clients.iter().all(is_informed) && !sent.iter().any(is_wrong),
+        !sent.iter().any(is_wrong),
+        "rule broken: (3) a client receives the chosen value, and no other\n  expected: Chosen with {value}\n  got: {}",
+        describe(sent)
+    );
+    assert!(
+        clients.iter().all(is_informed),
         "rule broken: {rule}\n  expected: Chosen with {value} to {clients:?}\n  got: {}",
         describe(sent)
     );
@@ -248,7 +284,7 @@ fn expect_adopts(value: &str, promises: [(NodeId, Option<Proposal>); 3]) {
         sent.extend(promise(&mut solo, acceptor, ballot, report));
     }
     let rule = "(8) P2c: the value is that of the highest-numbered proposal reported";
-    expect_accepts(rule, &sent, &proposal(ballot, value), &A);
+    expect_proposed(rule, &sent, &proposal(ballot, value), &A);
 }
 
 #[test]
@@ -359,7 +395,7 @@ fn part_b_proposer_answers_clients_once_the_value_is_chosen() {
     );
     // A later request is answered with the chosen value, whatever value it contains.
     let late = solo.receive(NodeId(10), request("blue"));
-    expect_chosen("(2) at most one value is chosen", &late, "red", &[NodeId(10)]);
+    expect_chosen("a request after the decision is answered at once", &late, "red", &[NodeId(10)]);
 }
 
 #[test]
@@ -376,7 +412,7 @@ fn part_b_keeps_one_value_within_a_ballot() {
         describe(&sent)
     );
     let again = solo.fire_next_timer().map(|(_, sent)| sent).unwrap_or_default();
-    expect_accepts(
+    expect_proposed(
         "(6) a ballot has at most one value, so a retransmitted Accept is unchanged",
         &again,
         &proposal(ballot, "red"),
@@ -390,7 +426,7 @@ fn part_b_keeps_one_value_within_a_ballot() {
     promise(&mut solo, A[0], ballot, Some(found));
     promise(&mut solo, A[1], ballot, None);
     let again = solo.fire_next_timer().map(|(_, sent)| sent).unwrap_or_default();
-    expect_accepts(
+    expect_proposed(
         "(6) a ballot has at most one value, so a retransmitted Accept keeps the adopted value",
         &again,
         &proposal(ballot, "blue"),
@@ -399,7 +435,7 @@ fn part_b_keeps_one_value_within_a_ballot() {
     solo.receive(A[0], Message::Accepted(proposal(ballot, "blue")));
     let sent = solo.receive(A[1], Message::Accepted(proposal(ballot, "blue")));
     expect_chosen(
-        "(3) a client receives the chosen value, not the one that it requested",
+        "a client is answered even if another value than its own is chosen",
         &sent,
         "blue",
         &[CLIENT],
@@ -419,6 +455,11 @@ fn part_b_proposer_retransmits_only_to_silent_acceptors() {
         "rule broken: a retransmitted Prepare has the same ballot\n  expected: ballot {ballot}\n  got: ballot {again}"
     );
     assert!(
+        to.contains(&A[0]) && to.contains(&A[2]),
+        "rule broken: a Prepare is retransmitted to every acceptor that has not replied\n  expected: Prepares to {:?}\n  got: Prepares to {to:?}",
+        [A[0], A[2]]
+    );
+    assert!(
         to == [A[0], A[2]],
         "rule broken: a Prepare is retransmitted only to acceptors that have not replied\n  expected: Prepares to {:?}\n  got: Prepares to {to:?}",
         [A[0], A[2]]
@@ -434,7 +475,7 @@ fn part_b_proposer_retransmits_only_to_silent_acceptors() {
     solo.receive(A[1], Message::Accepted(proposal(ballot, "red")));
     let sent = solo.fire_next_timer().map(|(_, sent)| sent).unwrap_or_default();
     expect_accepts(
-        "an Accept is retransmitted only to acceptors that have not replied",
+        "a proposer retransmits until a majority has replied",
         &sent,
         &proposal(ballot, "red"),
         &[A[0], A[2]],

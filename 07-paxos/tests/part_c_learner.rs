@@ -45,12 +45,12 @@ fn part_c_learns_from_a_majority() {
     expect_learned("a learner outputs the value only once", &mut solo, &[]);
 
     let mut solo = learner(1);
+    solo.receive(A[0], accepted(1, "red"));
+    expect_learned("the only acceptor is a majority", &mut solo, &["red"]);
+
+    let mut solo = learner(1);
     solo.receive(A[0], accepted(1, ""));
-    expect_learned(
-        "the only acceptor is a majority, and the empty value is learned like any other",
-        &mut solo,
-        &[""],
-    );
+    expect_learned("the empty value is learned like any other", &mut solo, &[""]);
     solo.receive(P1, Message::Chosen { value: Value::from("") });
     expect_learned("a learner outputs the value only once", &mut solo, &[]);
 }
@@ -210,8 +210,12 @@ fn part_c_begins_a_higher_ballot_after_a_lost_duel() {
 
     let next = next_ballot(&mut solo);
     assert!(
-        next > promised && next.proposer == P1,
-        "rule broken: the next ballot has the proposer's own ID and is above the promised one\n  expected: a ballot above {promised}, with ID {P1}\n  got: ballot {next}"
+        next.proposer == P1,
+        "rule broken: (7) a ballot belongs to one proposer\n  expected: a ballot with the proposer's own ID, {P1}\n  got: ballot {next}"
+    );
+    assert!(
+        next > promised,
+        "rule broken: the next ballot is above the promised one\n  expected: a ballot above {promised}\n  got: ballot {next}"
     );
 
     // That ballot is rejected too, this time in phase 2.
@@ -233,6 +237,11 @@ fn part_c_begins_a_higher_ballot_after_a_lost_duel() {
     let sent = solo.receive(A[1], Message::Promise { ballot: last, accepted: None });
     let red = Proposal { ballot: last, value: Value::from("red") };
     let accept = Message::Accept(red.clone());
+    assert!(
+        sent.iter().any(|sent| matches!(&sent.message, Message::Accept(proposal) if proposal.ballot == last)),
+        "rule broken: phase 2a: a majority of promises starts phase 2 of the new ballot\n  expected: {accept:?}\n  got: {}",
+        describe(&sent)
+    );
     assert!(
         sent.iter().any(|sent| sent.message == accept),
         "rule broken: a rejected proposer keeps its client's value\n  expected: {accept:?}\n  got: {}",
@@ -327,8 +336,13 @@ fn part_c_goes_through_phase_1_again_after_a_lost_duel() {
     let promised = Ballot { round: 6, proposer: NodeId(7) };
     let sent = solo.receive(A[2], Message::Nack { ballot: first, promised });
     assert!(
+        !has_accept(&sent),
+        "rule broken: (8) each ballot starts with phase 1\n  expected: no Accept in response to a Nack\n  got: {}",
+        describe(&sent)
+    );
+    assert!(
         sent.is_empty(),
-        "rule broken: (8) each ballot starts with phase 1, after a backoff\n  expected: no messages in response to a Nack\n  got: {}",
+        "rule broken: a rejected proposer backs off before it tries again\n  expected: no messages in response to a Nack\n  got: {}",
         describe(&sent)
     );
 

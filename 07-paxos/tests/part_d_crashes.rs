@@ -45,13 +45,47 @@ fn prepared(sent: &[Sent<Message>]) -> Option<Ballot> {
     })
 }
 
-/// Asserts that some message was sent, and that every write was synced before it.
+/// Asserts that an acceptor has replied, and that every write was synced before that.
 #[track_caller]
-fn expect_durable(rule: &str, sent: &[Sent<Message>]) {
+fn expect_durable_reply(rule: &str, sent: &[Sent<Message>]) {
     assert!(
         !sent.is_empty(),
-        "rule broken: {rule}\n  expected: a message after the sync\n  got: no messages"
+        "rule broken: every Prepare and Accept gets a reply\n  expected: a reply after the sync\n  got: no messages"
     );
+    expect_durable(rule, sent);
+}
+
+/// Asserts that a proposer has sent a `Prepare`, and that every write was synced before that.
+#[track_caller]
+fn expect_durable_prepare(sent: &[Sent<Message>]) {
+    assert!(
+        prepared(sent).is_some(),
+        "rule broken: a proposer with a waiting client starts a ballot\n  expected: a Prepare after the sync\n  got: {}",
+        describe(sent)
+    );
+    expect_durable("(7) a round is durable before its Prepare is sent", sent);
+}
+
+/// Checks both fields of an acceptor that has restarted.
+#[track_caller]
+fn expect_recovered(acceptor: &Solo<Node>, promise: Ballot, vote: &Proposal) {
+    let View::Acceptor { promised, accepted } = acceptor.process().view() else {
+        panic!("the node is an acceptor")
+    };
+    let got = describe_acceptor(promised, accepted.clone());
+    assert!(
+        promised == Some(promise),
+        "rule broken: (4) the latest promise survives a crash\n  expected: promised {promise}\n  got: {got}"
+    );
+    assert!(
+        accepted.as_ref() == Some(vote),
+        "rule broken: (9) the latest vote survives a crash, whatever its value\n  expected: accepted {vote}\n  got: {got}"
+    );
+}
+
+/// Asserts that every write was synced before the messages were sent.
+#[track_caller]
+fn expect_durable(rule: &str, sent: &[Sent<Message>]) {
     for sent in sent {
         assert!(
             sent.durable,
@@ -65,7 +99,7 @@ fn expect_durable(rule: &str, sent: &[Sent<Message>]) {
 fn part_d_acceptor_promise_survives_a_crash() {
     let mut acceptor = acceptor();
     let sent = acceptor.receive(P2, Message::Prepare { ballot: ballot(5, P2) });
-    expect_durable("(4) a promise is durable before it is sent", &sent);
+    expect_durable_reply("(4) a promise is durable before it is sent", &sent);
     acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
     let sent = acceptor.receive(P1, Message::Prepare { ballot: ballot(4, P1) });
     let refused = sent.iter().any(|sent| matches!(sent.message, Message::Nack { .. }));
@@ -105,7 +139,7 @@ fn check_raised_promise(lower: Ballot, higher: Ballot) {
             let mut acceptor = acceptor();
             acceptor.receive(lower.proposer, first.clone());
             let sent = acceptor.receive(higher.proposer, second.clone());
-            expect_durable("(4) a promise is durable before it is sent", &sent);
+            expect_durable_reply("(4) a promise is durable before it is sent", &sent);
 
             acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
             let sent = acceptor.receive(lower.proposer, Message::Prepare { ballot: lower });
@@ -126,7 +160,7 @@ fn part_d_remembers_what_it_has_accepted_over_a_crash() {
     let mut acceptor = acceptor();
     let red = Proposal { ballot: ballot(1, P1), value: Value::from("red") };
     let sent = acceptor.receive(P1, Message::Accept(red.clone()));
-    expect_durable("(9) a vote is durable before it is sent", &sent);
+    expect_durable_reply("(9) a vote is durable before it is sent", &sent);
 
     acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
     let sent = acceptor.receive(P2, Message::Prepare { ballot: ballot(2, P2) });
@@ -139,31 +173,16 @@ fn part_d_remembers_what_it_has_accepted_over_a_crash() {
 
     // Both fields must be recovered: the promise of ballot 2.1, and red, which was accepted in ballot 1.0.
     acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
-    let View::Acceptor { promised, accepted } = acceptor.process().view() else {
-        panic!("the node is an acceptor")
-    };
-    assert!(
-        promised == Some(ballot(2, P2)) && accepted.as_ref() == Some(&red),
-        "rule broken: (4) and (9) the promise and the accepted proposal survive a crash\n  expected: promised 2.1, accepted {red}\n  got: {}",
-        describe_acceptor(promised, accepted)
-    );
+    expect_recovered(&acceptor, ballot(2, P2), &red);
 
     // The vote is overwritten three times: in the promised ballot, with the empty value, and with the same value.
     for (round, value) in [(2, "blue"), (3, ""), (4, "")] {
         let vote = Proposal { ballot: ballot(round, P2), value: Value::from(value) };
         let sent = acceptor.receive(P2, Message::Accept(vote.clone()));
-        expect_durable("(9) a vote is durable before it is sent", &sent);
+        expect_durable_reply("(9) a vote is durable before it is sent", &sent);
         acceptor.crash_and_restart(DiskOutcome::LoseUnsynced);
 
-        let View::Acceptor { promised, accepted } = acceptor.process().view() else {
-            panic!("the node is an acceptor")
-        };
-        assert!(
-            promised == Some(vote.ballot) && accepted.as_ref() == Some(&vote),
-            "rule broken: (9) the latest vote survives a crash, whatever its value\n  expected: promised {}, accepted {vote}\n  got: {}",
-            vote.ballot,
-            describe_acceptor(promised, accepted)
-        );
+        expect_recovered(&acceptor, vote.ballot, &vote);
     }
 
     // An acceptor receives an Accept without its Prepare, and crashes between its two writes. The cluster
@@ -216,7 +235,7 @@ fn part_d_restarted_proposer_never_reuses_a_ballot() {
 
     for incarnation in 1..=5 {
         let sent = proposer.receive(CLIENT, Message::Request { value: Value::from("red") });
-        expect_durable("(7) a round is durable before its Prepare is sent", &sent);
+        expect_durable_prepare(&sent);
         let started = prepared(&sent);
         assert!(
             started > last,
@@ -236,7 +255,7 @@ fn part_d_restarted_proposer_never_reuses_a_ballot() {
             // Fire timers until the backoff ends, and the proposer sends the Prepares of its next ballot.
             let mut reactions = (0..MAX_TIMER_FIRINGS).map_while(|_| proposer.fire_next_timer());
             let sent = reactions.find(|(_, sent)| !sent.is_empty()).map(|(_, sent)| sent).unwrap_or_default();
-            expect_durable("(7) a round is durable before its Prepare is sent", &sent);
+            expect_durable_prepare(&sent);
             last = last.max(prepared(&sent));
         }
 

@@ -204,10 +204,11 @@ fn check_answers() {
     let mut solo = proposer(seed, Timeouts::default());
 
     // Nothing is chosen yet, so the learner asks twice in vain.
-    for _ in 0..2 {
-        let sent = solo.receive(LEARNER, Message::Ask);
-        let ballot =
-            expect_prepare("an idle proposer starts a ballot for a learner, each time that it asks", &sent);
+    for rule in [
+        "an idle proposer starts a ballot for a learner",
+        "a proposer that found nothing to propose is idle, so the next Ask starts a ballot",
+    ] {
+        let ballot = expect_prepare(rule, &solo.receive(LEARNER, Message::Ask));
         solo.receive(ACCEPTOR, Message::Promise { ballot, accepted: None });
     }
 

@@ -77,6 +77,29 @@ fn check_early_checkpoints_in_a_later_view() {
     );
 }
 
+/// The primary takes the checkpoint at op 20 while a request of client 8 is in its queue. Unlike a backup, it must have
+/// recorded that request as in progress.
+fn check_primary_checkpoints_only_executed_requests() {
+    let mut primary = primary_after(19);
+    primary.receive(CLIENTS, request_message(set(7, 20)));
+    primary.receive(CLIENTS, request_message(set(8, 1)));
+
+    primary.receive(R2, Message::PrepareOk { view: view(0), op: 20 });
+
+    let log = state_after(&mut primary, 0);
+    expect_log(
+        "a checkpoint is taken at the commit-number, although a request waits",
+        &log,
+        10,
+        21,
+        Some(20),
+    );
+    let got = log.checkpoint().map(|checkpoint| checkpoint.clients.look_up(ClientId(8), 1));
+    let rule =
+        "the client table of the primary's checkpoint lacks the request of client 8, which is not executed";
+    expect(rule, Some(Known::New), got);
+}
+
 #[test]
 fn part_e_log_keeps_one_interval_before_the_checkpoint() {
     let mut primary = primary_after(25);
@@ -107,6 +130,7 @@ fn part_e_log_keeps_one_interval_before_the_checkpoint() {
     let got = log.checkpoint().map(|checkpoint| checkpoint.clients.look_up(ClientId(7), 22));
     expect("the client table of a checkpoint lacks request 22, which is not executed", Some(Known::New), got);
 
+    check_primary_checkpoints_only_executed_requests();
     check_early_checkpoints_in_a_later_view();
 }
 

@@ -142,7 +142,8 @@ impl<S: StateMachine> Member<S> {
     ///
     /// If the log has the snapshot's last included entry, with the same term, the entries after it are kept.
     /// Otherwise the log is replaced by an empty one with the snapshot's configuration. Either way,
-    /// `log.base()` is then `image.last`.
+    /// `log.base()` is then `image.last`, and the configuration at the base is the snapshot's, because a new leader
+    /// may replace a later configuration among the kept entries.
     ///
     /// Afterward, `service`, `commit` and `image` reflect the snapshot, and [`save_image`](Self::save_image)
     /// has made the new snapshot and log durable. Do not call `save_image_in_background`: a real member

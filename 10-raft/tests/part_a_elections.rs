@@ -11,6 +11,7 @@ use raft::config::Config;
 use raft::log::Position;
 use raft::message::{Appended, Ask, Message, Poll};
 use simnet::rule::{expect, expect_that};
+use simnet::solo::Sent;
 use simnet::{NodeId, Solo};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -47,10 +48,11 @@ fn part_a_majority_is_more_than_half_of_the_voters() {
 /// Checks 20 election timeouts that were chosen with the minimum `election`.
 #[track_caller]
 fn expect_random_timeouts(whose: &str, election: Duration, waits: &BTreeSet<Duration>) {
-    let rule =
-        format!("the election timeouts of {whose} are random, from `pace.election` to twice that (§5.2)");
+    let rule = format!("the election timeouts of {whose} are random (§5.2)");
     // A choice among 10 durations gives about 9 distinct ones.
     expect_that(&rule, "at least 4 distinct timeouts among 20", waits.len() >= 4, waits);
+
+    let rule = format!("the election timeouts of {whose} range from `pace.election` to twice that (§5.2)");
     let fits = waits.iter().all(|wait| (election..2 * election).contains(wait));
     expect_that(
         &rule,
@@ -117,6 +119,39 @@ fn expect_timer_is_restarted(rule: &str, member: &TestMember) {
     );
 }
 
+/// Checks the `Vote` that `sent` has for node `to`. `rule` is the reason to grant or to refuse it, and `here` describes the
+/// request.
+#[track_caller]
+fn expect_vote(rule: &str, here: &str, sent: &[Sent<RaftMessage>], to: u32, poll: Poll, expected: VoteReply) {
+    let mut has_reply = false;
+    let mut has_decision = false;
+    let mut has_poll = false;
+    for reply in sent {
+        if reply.to == NodeId(to)
+            && let Message::Vote { poll: reply_poll, granted, .. } = reply.message
+        {
+            has_reply = true;
+            has_decision |= granted == expected.granted;
+            has_poll |= reply_poll == poll;
+        }
+    }
+
+    let reply = Message::Vote { term: expected.term, poll, granted: expected.granted };
+    let wanted = format!("{reply:?} to node {to}");
+    expect_that(format!("a request that is not ignored gets a Vote {here}"), &wanted, has_reply, sent);
+    expect_that(format!("{rule} {here}"), &wanted, has_decision, sent);
+    expect_that(format!("a Vote has the request's `poll` {here}"), &wanted, has_poll, sent);
+
+    let term_rule = if expected.granted {
+        "a grant has the requested term"
+    } else if poll == Poll::Pre {
+        "a refused pre-vote has the member's own term"
+    } else {
+        "a refusal has the higher of the member's term and the candidate's"
+    };
+    expect_requests(&format!("{term_rule} {here}"), sent, &reply, To(&[to]));
+}
+
 /// Checks how a voter answers PreVote requests.
 fn check_pre_votes_change_nothing() {
     let mut member = former_leader();
@@ -126,16 +161,16 @@ fn check_pre_votes_change_nothing() {
     let state = |member: &TestMember| (role(member), member.timers().map(|(_, wait)| wait).next());
     let before = state(&member);
 
-    // The requests have a later term, the member's own term, and an outdated log.
-    for (term, last, granted) in [(4, at(2, 1), true), (3, at(2, 1), false), (9, at(1, 7), false)] {
+    for (term, last, granted, rule) in [
+        (4, at(2, 1), true, "a pre-vote for a later term is granted to any candidate with an up-to-date log"),
+        (3, at(2, 1), false, "a pre-vote needs a term above the member's own"),
+        (9, at(1, 7), false, "election restriction (§5.4.1): a pre-vote needs an up-to-date log"),
+    ] {
+        let here = format!("(here: term {term} and {last:?}, for a voter in term 3 with {:?})", at(2, 1));
         for from in [1, 2] {
             let sent = member.receive(NodeId(from), Message::RequestVote { term, last, poll: Poll::Pre });
-            let reply = Message::Vote { term: if granted { term } else { 3 }, poll: Poll::Pre, granted };
-            let rule = format!(
-                "a pre-vote needs a later term and an up-to-date log (here: term {term} and {last:?}, for a voter in term 3 with {:?})",
-                at(2, 1)
-            );
-            expect_requests(&rule, &sent, &reply, To(&[from]));
+            let expected = VoteReply { term: if granted { term } else { 3 }, granted };
+            expect_vote(rule, &here, &sent, from, Poll::Pre, expected);
         }
     }
     expect_value("answering PreVote changes no state", "role and election timer", before, state(&member));
@@ -375,20 +410,27 @@ fn check_request(state: State, from: u32, term: u64, last: Position, poll: Poll)
     if is_ignored {
         expect_no_grant(&format!("a member with a recent leader grants no vote {here}"), &sent);
     } else {
-        let reply = Message::Vote { term: if granted { term } else { own_term }, poll, granted };
-        expect_requests(
-            &format!("a grant depends on the term, the earlier vote and the log {here}"),
-            &sent,
-            &reply,
-            To(&[from]),
-        );
+        let rule = if granted {
+            "a vote is granted if the term, the earlier vote and the log all allow it"
+        } else if may_grant {
+            "election restriction (§5.4.1): a vote needs an up-to-date log"
+        } else if !is_real {
+            "a pre-vote needs a term above the member's own"
+        } else if term < own_term {
+            "a request from an earlier term is refused"
+        } else {
+            "a member votes for only one candidate in a term"
+        };
+        let expected = VoteReply { term: if granted { term } else { own_term }, granted };
+        expect_vote(rule, &here, &sent, from, poll, expected);
     }
 
     if is_new_term {
         let rule =
-            format!("a real election of a higher term makes the member a follower without a leader {here}");
-        expect(&rule, format!("follower in term {term}"), role(&member));
-        expect_value(&rule, "leader", None, status(&member).leader);
+            format!("a real election of a higher term makes the member a follower in that term {here}");
+        expect(rule, format!("follower in term {term}"), role(&member));
+        let rule = format!("a member knows no leader in a term that it has just adopted {here}");
+        expect_value(rule, "leader", None, status(&member).leader);
     }
     if granted && is_real {
         voted_for = Some(from);
@@ -497,37 +539,51 @@ fn part_a_member_votes_once_a_term() {
     check_configuration_does_not_affect_the_answer();
 }
 
-/// Sends every kind of `Vote` to a member of three in every state. A single grant that counts is a majority.
+/// Sends one `Vote` from node 2 to a member of three in `state`. A single grant that counts is a majority.
+fn check_vote(state: State, term: u64, poll: Poll, granted: bool) {
+    let mut member = member_in(state);
+    let own_term = status(&member).term;
+    let asked_for = match state {
+        State::PreCandidate | State::PreCandidateThatVotedForNode1 => Some((own_term + 1, Poll::Pre)),
+        State::Candidate => Some((own_term, Poll::Real)),
+        State::TransferCandidate => Some((own_term, Poll::Transfer)),
+        _ => None,
+    };
+    let counts = granted && asked_for == Some((term, poll));
+    let is_adopted = !granted && term > own_term;
+    let (rule, expected) = if counts && poll == Poll::Pre {
+        ("a majority of pre-votes starts the election", format!("candidate in term {term}"))
+    } else if counts {
+        ("a majority of votes wins the election", format!("leader in term {term}"))
+    } else if is_adopted {
+        ("a member adopts the higher term of a refusal", format!("follower in term {term}"))
+    } else if granted {
+        ("a grant that is not for the round in progress changes nothing", role(&member))
+    } else {
+        ("a refusal without a higher term changes nothing", role(&member))
+    };
+    let message = Message::Vote { term, poll, granted };
+    let here = format!("(here: {message:?} to a {state:?} in term {own_term})");
+
+    member.receive(NodeId(2), message);
+
+    expect(format!("{rule} {here}"), expected, role(&member));
+    if is_adopted {
+        // Node 1 asks next, with a poll that no member ignores.
+        let sent = member.receive(NodeId(1), Message::RequestVote { term, last: LAST, poll: Poll::Transfer });
+        let rule = format!("a member that adopts the term of a refusal can still vote in that term {here}");
+        expect(rule, Some(VoteReply { term, granted: true }), vote_in(&sent));
+    }
+}
+
+/// Checks every kind of `Vote` in every state.
 fn check_every_vote_in_every_state() {
     for state in STATES {
         let own_term = status(&member_in(state)).term;
-        let asked_for = match state {
-            State::PreCandidate | State::PreCandidateThatVotedForNode1 => Some((own_term + 1, Poll::Pre)),
-            State::Candidate => Some((own_term, Poll::Real)),
-            State::TransferCandidate => Some((own_term, Poll::Transfer)),
-            _ => None,
-        };
         for term in own_term - 1..=own_term + 2 {
             for poll in POLLS {
                 for granted in [false, true] {
-                    let mut member = member_in(state);
-                    let counts = granted && asked_for == Some((term, poll));
-                    let expected = if counts && poll == Poll::Pre {
-                        format!("candidate in term {term}")
-                    } else if counts {
-                        format!("leader in term {term}")
-                    } else if !granted && term > own_term {
-                        format!("follower in term {term}")
-                    } else {
-                        role(&member)
-                    };
-
-                    let message = Message::Vote { term, poll, granted };
-                    let rule = format!(
-                        "only a grant for the round in progress counts, and only a refusal's higher term is adopted (here: {message:?} to a {state:?} in term {own_term})"
-                    );
-                    member.receive(NodeId(2), message);
-                    expect(rule, expected, role(&member));
+                    check_vote(state, term, poll, granted);
                 }
             }
         }
@@ -544,22 +600,19 @@ fn part_a_votes_of_an_earlier_election_do_not_count() {
     time_out(&mut member);
     for (term, poll) in [(1, Poll::Pre), (1, Poll::Real), (7, Poll::Pre)] {
         member.receive(NodeId(1), vote(Term(term), poll));
-        let rule = format!(
-            "{:?} does not count in the PreVote round for term 2, and its term is not adopted",
-            vote(Term(term), poll)
-        );
+        let is_adopted = status(&member).term == 7;
+        expect_that("the term of a grant is never adopted", "term 1", !is_adopted, role(&member));
+        let rule = format!("{:?} does not count in the PreVote round for term 2", vote(Term(term), poll));
         expect(rule, "pre-candidate in term 1", &*role(&member));
     }
     member.receive(NodeId(1), vote(Term(2), Poll::Pre));
     expect("the second election is for term 2", "candidate in term 2", &*role(&member));
 
     member.receive(NodeId(1), vote(Term(1), Poll::Real));
+    expect_leader("a vote from term 1 does not count in the election of term 2", false, &member);
+
     member.receive(NodeId(1), vote(Term(2), Poll::Pre));
-    expect_leader(
-        "neither a vote from term 1 nor a pre-vote counts in the election of term 2",
-        false,
-        &member,
-    );
+    expect_leader("a pre-vote does not count in the election of term 2", false, &member);
 
     member.receive(NodeId(1), vote(Term(2), Poll::Real));
     expect_leader("a real vote for term 2 completes the majority", true, &member);

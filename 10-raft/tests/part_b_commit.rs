@@ -312,22 +312,25 @@ fn check_sessions_follow_their_model() {
             };
             let command = Command::new(op);
 
-            let expected = if serial.session == 3 {
-                Some(Reply::Expired)
+            let (rule, expected) = if serial.session == 3 {
+                ("a command for an unknown session is refused", Some(Reply::Expired))
             } else if serial.number < latest {
-                None
+                ("a command below its session's latest number gets no reply", None)
+            } else if serial.number == latest {
+                ("a duplicate gets the response to its session's latest command", replies[slot].clone())
             } else {
-                if serial.number > latest {
-                    numbers[slot] = serial.number;
-                    replies[slot] = Some(Reply::Done(store.apply(command.clone())));
-                }
-                replies[slot].clone()
+                numbers[slot] = serial.number;
+                replies[slot] = Some(Reply::Done(store.apply(command.clone())));
+                ("a command above its session's latest number gets its own response", replies[slot].clone())
             };
-            let rule = format!(
-                "only a command above its open session's latest number is executed (here: {serial:?}, after number {latest})"
-            );
-            expect(&rule, expected, sessions.apply(index, &Payload::Command { serial, command }));
-            expect(&rule, &store, sessions.service());
+            let here = format!("(here: {serial:?}, after number {latest})");
+
+            let got = sessions.apply(index, &Payload::Command { serial, command });
+
+            expect(format!("{rule} {here}"), expected, got);
+            let rule =
+                format!("exactly the commands above their open session's latest number are executed {here}");
+            expect(rule, &store, sessions.service());
         }
     }
 }
@@ -368,12 +371,15 @@ fn part_b_duplicate_command_is_executed_once() {
     // The client skips to command 5, and then a delayed copy of command 1 arrives.
     ask(&mut leader, Tag(4), put(Serial { session: 2, number: 5 }, "color", "blue"));
     ask(&mut leader, Tag(5), put(Serial { session: 2, number: 1 }, "color", "red"));
-    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 6 }.into());
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 5 }.into());
     expect(
-        "command 5 is executed, and a later copy of command 1 is ignored without a reply",
+        "a command is executed even if its number skips others",
         vec![reply(Tag(4), Reply::Done(Response::Written { version: 2, token: 0 }))],
         replies_in(&sent),
     );
+
+    let sent = leader.receive(NodeId(1), Ack { term: 1, round: 0, index: 6 }.into());
+    expect("a copy of command 1 that follows command 5 gets no reply", vec![], replies_in(&sent));
 
     // No entry has opened session 99.
     ask(&mut leader, Tag(6), put(Serial { session: 99, number: 1 }, "color", "green"));

@@ -17,6 +17,7 @@ use raft::setup::{self, Roles, storm_of};
 use raft::store::Store;
 use simnet::lab::{Setup, TestCase};
 use simnet::rule::{expect, expect_that};
+use simnet::solo::Sent;
 use simnet::{Campaign, DiskOutcome, Fault, NodeId, Random, RandomSource, random::Purpose, this_test};
 use std::time::Duration;
 
@@ -42,6 +43,24 @@ fn last_possible_match(terms: &[u64], base: u64, other: Position) -> Position {
     entries
         .rfind(|entry| entry.index <= other.index && entry.term <= other.term)
         .unwrap_or(position(terms, base))
+}
+
+/// Checks the result in a follower's reply. `rule` is the reason to accept or to reject the message.
+#[track_caller]
+fn expect_result(rule: &str, expected: Appended, sent: &[Sent<RaftMessage>]) {
+    let got = appended(sent);
+    let rule = match (expected, got) {
+        (Appended::Conflicts { .. }, Some(Appended::Conflicts { .. })) => {
+            format!(
+                "a rejection has the index of `prev`, and the last possible match as its hint, when {rule}"
+            )
+        }
+        (Appended::Matches(_), Some(Appended::Matches(_))) => {
+            format!("an acknowledgment has the last index that the message has verified, when {rule}")
+        }
+        _ => rule.to_string(),
+    };
+    expect(rule, Some(expected), got);
 }
 
 #[test]
@@ -91,15 +110,23 @@ fn part_b_follower_appends_entries_after_the_consistency_check() {
 
     // The leader of term 2 sends a heartbeat that passes the consistency check, and one that fails it.
     let conflict = Appended::Conflicts { prev: 5, hint: at(1, 4) };
-    for (prev, result) in [(at(1, 4), Appended::Matches(4)), (at(1, 5), conflict)] {
+    for (prev, result, rule) in [
+        (at(1, 4), Appended::Matches(4), "a heartbeat that passes the consistency check is acknowledged"),
+        (at(1, 5), conflict, "a heartbeat that fails the consistency check is rejected"),
+    ] {
         let heartbeat = Message::AppendEntries { term: 2, round: 7, prev, entries: Vec::new(), commit: 0 };
-        let rule = "a reply has the follower's term and the request's round";
-        expect_requests(
-            rule,
-            &member.receive(NodeId(2), heartbeat),
-            &Message::Appended { term: 2, round: 7, result },
-            To(&[2]),
+        let sent = member.receive(NodeId(2), heartbeat);
+
+        expect_result(
+            &format!("{rule} (here: prev {prev:?}, for a log that ends at index 4)"),
+            result,
+            &sent,
         );
+        let is_answered =
+            sent.iter().any(|sent| sent.to == NodeId(2) && matches!(sent.message, Message::Appended { .. }));
+        expect_that("a follower replies to the leader", "an Appended to node 2", is_answered, &sent);
+        let reply = Message::Appended { term: 2, round: 7, result };
+        expect_requests("a reply has the follower's term and the request's round", &sent, &reply, To(&[2]));
     }
 
     // This follower keeps only one committed entry, and receives messages that begin in its compacted log.
@@ -125,21 +152,13 @@ fn part_b_entries_after_a_gap_are_refused() {
     member.receive(NodeId(1), Append { term: 1, prev: START, entries: &[1], commit: 0 }.into());
     let sent = member.receive(NodeId(1), Append { term: 1, prev: at(1, 5), entries: &[1], commit: 0 }.into());
     let refusal = Appended::Conflicts { prev: 5, hint: at(1, 1) };
-    expect(
-        "a follower that lacks `prev` rejects the message, with its last possible match as the hint",
-        Some(refusal),
-        appended(&sent),
-    );
+    expect_result("a follower that lacks `prev` rejects the message", refusal, &sent);
 
     // The follower's log becomes `[1, 2, 2]`, but the leader of term 3 has an entry of term 1 at index 3.
     member.receive(NodeId(1), Append { term: 2, prev: at(1, 1), entries: &[2, 2], commit: 0 }.into());
     let sent = member.receive(NodeId(2), Append { term: 3, prev: at(1, 3), entries: &[3], commit: 0 }.into());
     let refusal = Appended::Conflicts { prev: 3, hint: at(1, 1) };
-    expect(
-        "a follower whose entry at `prev` has another term rejects the message",
-        Some(refusal),
-        appended(&sent),
-    );
+    expect_result("a follower whose entry at `prev` has another term rejects the message", refusal, &sent);
     expect_last("a rejected message does not change the log", at(2, 3), &member);
 }
 
@@ -183,15 +202,20 @@ impl Follower {
         let is_harmless = prev.index < before.snapshot
             && matches!(appended(&sent), Some(Appended::Matches(index)) if is_committed(index));
         if !is_harmless {
-            expect(
-                format!("a follower replies with the result of its consistency check {here}"),
-                Some(expected),
-                appended(&sent),
-            );
+            let rule = if is_consistent {
+                "a message that passes the consistency check is acknowledged"
+            } else {
+                "a message that fails the consistency check is rejected"
+            };
+            expect_result(&format!("{rule} {here}"), expected, &sent);
         }
-        self.expect_log(&format!(
-            "a follower keeps its entries up to the first conflict, and appends the rest {here}"
-        ));
+
+        let rule = if is_consistent {
+            "a follower keeps its entries up to the first conflict, and appends the rest"
+        } else {
+            "a rejected message does not change the log"
+        };
+        self.expect_log(&format!("{rule} {here}"));
         let rule =
             format!("a follower commits what the leader has committed and the message has verified {here}");
         expect_commit(rule, expected_commit, &self.member);

@@ -12,7 +12,7 @@ mod harness;
 
 use harness::*;
 use raft::Pace;
-use raft::log::{Entry, Payload, Position};
+use raft::log::{Entry, Payload};
 use raft::message::{Appended, Message, Poll};
 use raft::reads::Reading;
 use raft::rules::coverage_goal;
@@ -40,17 +40,26 @@ fn check_every_change_survives_a_crash() {
         candidate.receive(NodeId(2), Message::TimeoutNow { term: 1 });
 
         for mut member in [follower, candidate, leader(Pace::default())] {
-            let rule = format!("a {} syncs its term and its vote after {message:?}", role(&member));
+            let here = format!("(here: {message:?} to a {})", role(&member));
             member.advance(ELECTION);
-            expect_durable(&rule, &member.receive(NodeId(1), message.clone()));
+            let sent = member.receive(NodeId(1), message.clone());
+            expect_durable(&format!("a member syncs its term and its vote before it replies {here}"), &sent);
 
             member.crash_and_restart(DiskOutcome::LoseUnsynced);
-            expect_value(&rule, "term after a crash:", 7, status(&member).term);
+            let rule = format!("a term that the member has adopted survives a crash {here}");
+            expect_value(rule, "term", 7, status(&member).term);
 
             time_out(&mut member);
             let sent = member.receive(NodeId(2), request(at(6, 9), Poll::Real));
-            let expected = if is_granted { refused(Term(7)) } else { granted(Term(7)) };
-            expect_value(&rule, "reply to another candidate after a crash:", expected, vote_in(&sent));
+            let (rule, expected) = if is_granted {
+                ("a vote survives a crash", refused(Term(7)))
+            } else {
+                (
+                    "a member that has granted no vote in its term can still vote after a crash",
+                    granted(Term(7)),
+                )
+            };
+            expect_value(format!("{rule} {here}"), "reply to another candidate:", expected, vote_in(&sent));
         }
     }
 }
@@ -144,6 +153,9 @@ fn part_c_restarted_member_ignores_candidates_for_one_timeout() {
     );
 }
 
+const COMMITS_SNAPSHOT: &str = "installing a snapshot commits the entries that it covers";
+const FOLLOWS_COMMIT: &str = "after a snapshot, a follower commits what the leader has committed";
+
 /// A limit far above the number of messages that any of the snapshots below needs.
 const MAX_ROUND_TRIPS: usize = 1_000;
 
@@ -155,7 +167,19 @@ fn catch_up(leader: &mut TestMember, member: &mut TestMember) -> usize {
     for _ in 0..MAX_ROUND_TRIPS {
         let Some(next) = sent.into_iter().find(|sent| sent.to == NodeId(2)) else { return chunks };
         chunks += usize::from(matches!(next.message, Message::InstallSnapshot { .. }));
-        let answers = member.receive(NodeId(0), next.message);
+        let answers = member.receive(NodeId(0), next.message.clone());
+        if let Message::InstallSnapshot { last, .. } = next.message
+            && let Some(Appended::Matches(_)) = appended(&answers)
+        {
+            let commit = status(member).commit;
+            let expected = format!("a commit index of at least {}", last.index);
+            expect_that(
+                COMMITS_SNAPSHOT,
+                &expected,
+                commit >= last.index,
+                format_args!("commit index {commit}"),
+            );
+        }
         let answer = answers
             .into_iter()
             .find(|sent| sent.to == NodeId(0))
@@ -169,13 +193,6 @@ fn catch_up(leader: &mut TestMember, member: &mut TestMember) -> usize {
 
 /// A commit index.
 struct Commit(u64);
-
-/// Checks the member's commit index and the position of its last log entry.
-#[track_caller]
-fn expect_log(rule: &str, Commit(commit): Commit, last: Position, member: &TestMember) {
-    expect_commit(rule, commit, member);
-    expect_last(rule, last, member);
-}
 
 /// A follower with an empty log needs entries that the leader has compacted, so it receives the snapshot.
 #[test]
@@ -198,9 +215,8 @@ fn part_c_lagging_member_gets_a_snapshot_in_chunks() {
     );
 
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
-    let rule = "the snapshot at index 2 and the entry after it survive a crash";
-    expect_commit(rule, 2, &member);
-    expect_value(rule, "last index", 3, status(&member).last.index);
+    expect_commit("a member restarts from its snapshot, which ends at index 2", 2, &member);
+    expect_value("the entry after a snapshot survives a crash", "last index", 3, status(&member).last.index);
 
     // This follower installs the snapshot and becomes the leader. Node 2 then reports an empty log.
     let mut leader = leader_with_a_write(Pace { keep: 1, ..Pace::default() });
@@ -225,7 +241,8 @@ fn part_c_old_snapshot_changes_nothing() {
 
     catch_up(&mut leader, &mut member);
 
-    expect_log("a snapshot that ends before the commit index changes nothing", Commit(5), at(1, 5), &member);
+    expect_last("a snapshot that ends before the commit index does not change the log", at(1, 5), &member);
+    expect_commit("an old snapshot does not lower the commit index", 5, &member);
 }
 
 /// Builds the AppendEntries of term 3 for a whole log with these `terms`. In term 2, index 2 opens a session, and index 3
@@ -280,12 +297,13 @@ fn check_snapshot_on_every_kind_of_log() {
         let sent = member.receive(NodeId(0), snapshot.clone());
 
         expect_durable("a snapshot is synced before it is acknowledged", &sent);
-        expect_log(
-            &format!("only the entries after a matching entry are kept {here}"),
-            Commit(3),
-            last,
-            &member,
-        );
+        let rule = if terms.get(2) == Some(&2) {
+            "entries that follow a matching snapshot are kept"
+        } else {
+            "a log that lacks the snapshot's last entry is discarded"
+        };
+        expect_last(format!("{rule} {here}"), last, &member);
+        expect_commit(format!("{COMMITS_SNAPSHOT} {here}"), 3, &member);
         expect_value(
             format!("the log starts after the snapshot {here}"),
             "base at index",
@@ -304,9 +322,12 @@ fn check_snapshot_on_every_kind_of_log() {
         );
 
         member.crash_and_restart(DiskOutcome::LoseUnsynced);
-        let rule = format!("the snapshot and the log, with the member's no-op entry, survive a crash {here}");
-        expect_log(&rule, Commit(3), at(5, last.index + 1), &member);
+        let rule = format!("a member restarts from its snapshot {here}");
+        expect_commit(&rule, 3, &member);
         expect(&rule, store(&leader), store(&member));
+        let rule =
+            format!("the log after a snapshot, with the member's no-op entry, survives a crash {here}");
+        expect_last(rule, at(5, last.index + 1), &member);
     }
 }
 
@@ -319,7 +340,8 @@ fn part_c_snapshot_keeps_the_entries_that_follow_it() {
     member.receive(NodeId(0), Append { term: 1, prev: START, entries: &[1, 1, 1, 1, 1], commit: 0 }.into());
 
     catch_up(&mut leader, &mut member);
-    expect_log("entries that follow a matching snapshot are kept (§7)", Commit(3), at(1, 5), &member);
+    expect_last("entries that follow a matching snapshot are kept (§7)", at(1, 5), &member);
+    expect_commit(FOLLOWS_COMMIT, 3, &member);
     expect_value(
         "the entries that a snapshot covers are discarded",
         "log base at index",
@@ -328,7 +350,8 @@ fn part_c_snapshot_keeps_the_entries_that_follow_it() {
     );
 
     member.crash_and_restart(DiskOutcome::LoseUnsynced);
-    expect_log("the snapshot and the entries that follow it survive a crash", Commit(2), at(1, 5), &member);
+    expect_commit("a member restarts from its snapshot, which ends at index 2", 2, &member);
+    expect_last("the entries that follow a snapshot survive a crash", at(1, 5), &member);
 
     check_snapshot_on_every_kind_of_log();
 }
@@ -354,10 +377,16 @@ fn check_snapshot_brings_its_configuration() {
         let sent = member.receive(NodeId(0), snapshot.clone());
         expect_durable("a snapshot is synced before it is acknowledged", &sent);
         expect(rule, expected, &status(&member).config);
-        expect_commit("installing a snapshot commits the entries that it covers", 3, &member);
+        expect_commit(COMMITS_SNAPSHOT, 3, &member);
 
         member.crash_and_restart(DiskOutcome::LoseUnsynced);
         expect(format!("{rule}, even after a crash"), expected, &status(&member).config);
+
+        // The leader of term 4 has another entry at index 4, where the longest log has its uncommitted configuration.
+        member.receive(NodeId(2), Append { term: 4, prev: at(2, 3), entries: &[4], commit: 3 }.into());
+        expect_last("a new leader's entry replaces those after the snapshot", at(4, 4), &member);
+        let rule = "the snapshot's configuration is in effect again once a later one is replaced";
+        expect(rule, &committed, &status(&member).config);
     }
 }
 
@@ -371,12 +400,8 @@ fn part_c_snapshot_replaces_a_conflicting_log() {
     member.receive(NodeId(1), Append { term: 0, prev: START, entries: &[0, 0, 0, 0, 0], commit: 0 }.into());
 
     catch_up(&mut leader, &mut member);
-    expect_log(
-        "a log that conflicts with the snapshot's last entry is discarded (§7)",
-        Commit(3),
-        at(1, 3),
-        &member,
-    );
+    expect_last("a log that conflicts with the snapshot's last entry is discarded (§7)", at(1, 3), &member);
+    expect_commit(FOLLOWS_COMMIT, 3, &member);
 
     check_snapshot_brings_its_configuration();
 }

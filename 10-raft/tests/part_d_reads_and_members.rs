@@ -100,6 +100,8 @@ fn check_only_voters_confirm_reads() {
             expect_value(&rule, "answered", vec![], answered(&sent));
 
             let sent = leader.receive(NodeId(enough), Ack { term: 1, round: started, index: 1 }.into());
+            let rule =
+                format!("a read is answered once a majority of the voters has confirmed it (here: {new:?})");
             expect_that(&rule, "a reply to read 1", answered(&sent).contains(&1), answered(&sent));
         }
     }
@@ -120,7 +122,12 @@ fn check_reads_need_a_majority_of_any_size() {
         let mut sent = ask(&mut leader, Tag(1), get("color"));
         let request = sent.clone();
         for node in 1..enough {
-            expect_value(&rule, "answered", vec![], answered(&sent));
+            expect_value(
+                format!("a read waits while only {node} of {voters} voters have confirmed it"),
+                "answered",
+                vec![],
+                answered(&sent),
+            );
 
             sent = leader
                 .receive(NodeId(voters - node), Ack { term: 1, round: round(&request), index: 1 }.into());
@@ -502,11 +509,24 @@ fn check_each_change_affects_only_its_node() {
 
         let sent = ask(&mut leader, Tag(1), Ask::ForceChange(wanted));
 
-        let rule = format!(
-            "a valid change affects only its own node (here: {wanted:?}, with commit index 5, `pace.batch` 2, and the learners 5, 6 and 7 at matchIndex 8, 3 and 2)"
+        let here = format!(
+            "(here: {wanted:?}, with commit index 5, `pace.batch` 2, and the learners 5, 6 and 7 at matchIndex 8, 3 and 2)"
         );
-        expect(&rule, Vec::from_iter(answer.map(|answer| reply(Tag(1), answer))), replies_in(&sent));
-        expect(&rule, expected, status(&leader).config);
+        let (reply_rule, config_rule) = match &answer {
+            None => (
+                "a valid change gets no reply until it is committed",
+                "a valid change affects exactly its own node",
+            ),
+            Some(Reply::Refused(_)) => {
+                ("an invalid change is refused with its reason", "a refused change has no effect")
+            }
+            Some(_) => {
+                ("a change that is already in effect succeeds at once", "a repeated change has no effect")
+            }
+        };
+        let replies = Vec::from_iter(answer.map(|answer| reply(Tag(1), answer)));
+        expect(format!("{reply_rule} {here}"), replies, replies_in(&sent));
+        expect(format!("{config_rule} {here}"), expected, status(&leader).config);
     }
 }
 

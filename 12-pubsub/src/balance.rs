@@ -64,7 +64,8 @@ impl Balance {
     /// `active` changes by one once `looks` consecutive measurements have crossed the same threshold of
     /// [`Limits`]. A load exactly at a threshold does not cross it. After a change, counting starts again
     /// from 0. `active` is never raised above `ready`, the number of groups that have a leader, and never
-    /// lowered below 1.
+    /// lowered below 1. If another group becomes ready while the load stays above `high`, it is added after at
+    /// most `looks` further measurements.
     pub fn look(&mut self, load: u32, ready: u32) {
         let Limits { high, low, looks } = self.limits;
         // solution: begin — Part E: scale the number of groups with the load

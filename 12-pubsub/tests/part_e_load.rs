@@ -160,6 +160,30 @@ fn part_e_load_at_the_threshold_does_not_swing() {
         let rule = format!("{rule} (high 100, low 60, looks 2, active {active}, loads {loads:?})");
         expect_labeled(rule, "active after each measurement:", expected.to_vec(), got.collect());
     }
+
+    check_group_that_becomes_ready_during_an_overload();
+}
+
+/// Only one group is ready when an overload begins. A second one gets its leader while the overload lasts.
+fn check_group_that_becomes_ready_during_an_overload() {
+    const LOOKS: u32 = 3;
+    const OVERLOAD: u32 = 900;
+    for earlier_looks in [LOOKS, LOOKS + 1, 10 * LOOKS] {
+        let mut balance = Balance::new(Limits { high: 100, low: 60, looks: LOOKS });
+        for _ in 0..earlier_looks {
+            balance.look(OVERLOAD, 1);
+        }
+        expect_labeled("a group that is not ready is not added", "active groups:", 1, balance.active);
+
+        for _ in 0..LOOKS {
+            balance.look(OVERLOAD, 2);
+        }
+
+        let rule = format!(
+            "a group that becomes ready during an overload is added (high 100, looks {LOOKS}, load {OVERLOAD}: {earlier_looks} measurements with 1 ready group, then {LOOKS} with 2)"
+        );
+        expect_labeled(rule, "active groups:", 2, balance.active);
+    }
 }
 
 /// The node IDs of the leaders of groups 1 and 2.

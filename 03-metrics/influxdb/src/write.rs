@@ -19,7 +19,8 @@ pub struct Outcome {
     pub failed: usize,
     /// The number of deliveries that [`point`] rejected.
     pub refused: usize,
-    /// Why the last failed request failed, or `None` if none did.
+    /// Why the last failed request failed, or `None` if none did. After an error response, it contains the status or the
+    /// server's message, as the text of the crate's error does.
     pub error: Option<String>,
 }
 

@@ -7,7 +7,7 @@ use latencies::database::Database;
 use latencies::delivery::Delivery;
 use latencies::write::{MAX_BATCH, Outcome, point, write};
 use std::time::Duration;
-use support::scripted::{ACCEPT, ClosedPort, Reply, Server, TIMEOUT};
+use support::scripted::{ACCEPT, ClosedPort, Received, Reply, Server, TIMEOUT};
 use support::{database, delivery, expect};
 use tokio::time::{Instant, timeout};
 
@@ -29,18 +29,23 @@ async fn write_in_time(database: &Database, deliveries: &[Delivery]) -> Outcome 
     }
 }
 
-/// Checks that the requests since the last call have exactly the points of `batches`, in order.
+/// Checks that `requests` have exactly the points of `deliveries`, in order, and that there are as
+/// few as possible, which `rule` requires. Returns the number of points in each request, which a solution may choose.
 #[track_caller]
-fn expect_requests(rule: &str, batches: &[&[Delivery]], server: &Server) {
-    let requests = server.all_requests();
-    let expected: Vec<usize> = batches.iter().map(|batch| batch.len()).collect();
-    let sizes = requests.iter().map(|request| request.body.lines().count()).collect();
-    expect(&format!("{rule} (the number of points in each request)"), expected, sizes);
+fn expect_batches(rule: &str, deliveries: &[Delivery], requests: &[Received]) -> Vec<usize> {
+    let sizes: Vec<usize> = requests.iter().map(|request| request.body.lines().count()).collect();
+    assert!(
+        sizes.iter().all(|size| *size <= MAX_BATCH),
+        "rule broken: a request has at most MAX_BATCH points\n  expected: at most {MAX_BATCH} points in each\n  got: requests with {sizes:?} points"
+    );
+    expect(&format!("{rule} (the number of requests)"), deliveries.len().div_ceil(MAX_BATCH), sizes.len());
+    expect("each point is sent once (the number of points)", deliveries.len(), sizes.iter().sum::<usize>());
 
     let sent = requests.iter().flat_map(|request| request.body.split_inclusive('\n'));
-    for (delivery, sent) in batches.concat().iter().zip(sent) {
+    for (delivery, sent) in deliveries.iter().zip(sent) {
         expect("points are sent in the order of the deliveries", line(delivery).as_deref(), Some(sent));
     }
+    sizes
 }
 
 /// Checks the outcome of a write in which no delivery was refused.
@@ -102,12 +107,7 @@ async fn practical_write_sends_full_batches_in_order() {
     expect("every point is acknowledged", Outcome { acknowledged, ..Outcome::default() }, outcome);
 
     let requests = server.all_requests();
-    let sizes = requests.iter().map(|request| request.body.lines().count()).collect();
-    expect("all requests but the last have MAX_BATCH points", vec![MAX_BATCH, MAX_BATCH, 1], sizes);
-    let sent = requests.iter().flat_map(|request| request.body.split_inclusive('\n'));
-    for (delivery, sent) in deliveries.iter().zip(sent) {
-        expect("points are sent in order", line(delivery).as_deref(), Some(sent));
-    }
+    expect_batches("as few requests as possible are sent", &deliveries, &requests);
     for request in &requests {
         expect(
             "a request names the database's bucket, and nanoseconds",
@@ -119,7 +119,7 @@ async fn practical_write_sends_full_batches_in_order() {
 
     let unsorted = [delivery(3), delivery(1), delivery(1), delivery(2)];
     write_in_time(&database, &unsorted).await;
-    expect_requests("deliveries are neither sorted nor merged", &[&unsorted], &server);
+    expect_batches("a few deliveries need only one request", &unsorted, &server.all_requests());
 }
 
 #[tokio::test]
@@ -133,7 +133,7 @@ async fn practical_write_sends_as_few_requests_as_possible() {
 
     let outcome = write_in_time(&database(&server.url()), &mixed).await;
 
-    expect_requests("refused deliveries take no room in a batch", &[&valid], &server);
+    expect_batches("refused deliveries take no room in a batch", &valid, &server.all_requests());
     let expected = Outcome { acknowledged: MAX_BATCH, refused: 2, ..Outcome::default() };
     expect("each delivery is counted once", expected, outcome);
 }
@@ -147,7 +147,11 @@ async fn practical_write_leaves_out_refused_deliveries() {
     let outcome = write_in_time(&database, &[delivery(1), invalid.clone(), delivery(3)]).await;
     let expected = Outcome { acknowledged: 2, refused: 1, ..Outcome::default() };
     expect("a refused delivery is counted, and the others are written", expected, outcome);
-    expect_requests("one request has the two valid points", &[&[delivery(1), delivery(3)]], &server);
+    expect_batches(
+        "one request has the two valid points",
+        &[delivery(1), delivery(3)],
+        &server.all_requests(),
+    );
 
     let outcome = write_in_time(&database, &[invalid]).await;
     expect("a refused delivery is counted", Outcome { refused: 1, ..Outcome::default() }, outcome);
@@ -162,9 +166,11 @@ async fn practical_write_counts_a_failed_batch_and_continues() {
     for failure in [unauthorized, Reply::Respond(503, "Retry-After: 1\r\n", ""), Reply::Disconnect] {
         let server = Server::start([failure.clone(), ACCEPT]);
         let outcome = write_in_time(&database(&server.url()), &run).await;
-        let rule = format!("after {failure:?}, the batch counts as failed, and the next one is sent");
-        expect_failures(&rule, 3, MAX_BATCH, outcome);
-        expect_requests("each batch is sent once", &[&run[..MAX_BATCH], &run[MAX_BATCH..]], &server);
+
+        let rule = format!("after {failure:?}, the next batch is sent instead of the failed one");
+        let sizes = expect_batches(&rule, &run, &server.all_requests());
+        let rule = format!("after {failure:?}, only the points of that request count as failed");
+        expect_failures(&rule, sizes[1], sizes[0], outcome);
     }
 
     let port = ClosedPort::reserve();
@@ -177,10 +183,13 @@ async fn practical_write_reports_the_last_failure() {
     let server =
         Server::start([Reply::Respond(401, "", "bad token"), ACCEPT, Reply::Respond(507, "", "disk full")]);
 
-    let outcome = write_in_time(&database(&server.url()), &deliveries(2 * MAX_BATCH + 3)).await;
+    let run = deliveries(2 * MAX_BATCH + 3);
 
+    let outcome = write_in_time(&database(&server.url()), &run).await;
+
+    let sizes = expect_batches("each batch is sent once", &run, &server.all_requests());
     let error = outcome.error.clone().unwrap_or_default();
-    expect_failures("the points of all failed requests are counted", MAX_BATCH, MAX_BATCH + 3, outcome);
+    expect_failures("the points of all failed requests are counted", sizes[1], sizes[0] + sizes[2], outcome);
     assert!(
         error.contains("507") || error.contains("disk full"),
         "rule broken: `error` says why the last failed request failed\n  expected: its status 507, or its message \

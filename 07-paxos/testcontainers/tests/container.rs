@@ -145,7 +145,7 @@ fn practical_answer_is_the_chosen_value() -> Result<()> {
         expect("c2 has no answer while no other node runs", None, value);
         assert!(
             waited >= SHORT_LIMIT,
-            "`answer` gave up after {waited:?}, before its limit of {SHORT_LIMIT:?}"
+            "rule broken: `answer` does not give up before its limit\n  expected: a wait of {SHORT_LIMIT:?}\n  got: a wait of {waited:?}"
         );
 
         // The other nodes start while `answer` is already waiting.
@@ -183,17 +183,23 @@ fn practical_answer_of_a_dead_client_is_an_error() -> Result<()> {
             docker(&["kill", c1.id()]);
         };
         let (result, ()) = tokio::join!(answer_in_time(&c1, LONG_LIMIT), kill_later);
-        assert!(result.is_err(), "expected an error for a client that exits during the call, got {result:?}");
+        assert!(
+            result.is_err(),
+            "rule broken: `answer` fails for a client that exits during the call\n  expected: an error\n  got: {result:?}"
+        );
 
         let result = answer_in_time(&c1, LONG_LIMIT).await;
         assert!(
             result.is_err(),
-            "expected an error for a client that exited without an answer, got {result:?}"
+            "rule broken: `answer` fails for a client that exited without an answer\n  expected: an error\n  got: {result:?}"
         );
 
         docker(&["rm", c1.id()]);
         let result = answer_in_time(&c1, LONG_LIMIT).await;
-        assert!(result.is_err(), "expected an error for output that cannot be read, got {result:?}");
+        assert!(
+            result.is_err(),
+            "rule broken: `answer` fails for output that cannot be read\n  expected: an error\n  got: {result:?}"
+        );
         Ok(())
     })
 }
@@ -209,17 +215,17 @@ fn practical_kill_allows_no_clean_shutdown() -> Result<()> {
 
         let mut actions: Vec<Action> = recorder.take_events().iter().map(|event| event.action).collect();
         actions.retain(|action| *action != Action::Exit);
-        expect(
-            "`kill` sends SIGKILL and no other signal, and keeps the container",
-            vec![Action::Kill],
-            actions,
+        assert!(
+            !actions.contains(&Action::Remove),
+            "rule broken: `kill` keeps the container\n  expected: no Remove\n  got: {actions:?}"
         );
+        expect("`kill` sends SIGKILL and no other signal", vec![Action::Kill], actions);
         let state = inspect(&a1, "{{.State.Status}} with status {{.State.ExitCode}}");
         expect("SIGKILL gives the status 128 + 9", "exited with status 137", state.as_str());
         // Unlike a kill, a stop succeeds on a container that is not running.
         assert!(
             kill(&a1).await.is_err(),
-            "expected an error from `kill` for a container that is not running"
+            "rule broken: `kill` fails for a container that is not running\n  expected: an error\n  got: Ok(())"
         );
         Ok(())
     })

@@ -1,7 +1,22 @@
 //! Handlers for the paper's four RPCs (§2.3). When a handler runs, the routing table has already been updated
 //! with the sender.
 //!
-//! Each handler sends exactly one reply to `from`, with the request's `rpc` id.
+//! [`Message`] says what each request and reply means.
+//!
+//! # Properties for Part C
+//!
+//! 1. **Every request gets exactly one reply**, which the requester can match to it. A node that has nothing to
+//!    report would otherwise be taken for dead.
+//! 2. **A reply helps to find all k closest nodes**, not only the closest one. It has the best k contacts that this
+//!    node can offer that requester, wherever this node itself lies.
+//!
+//! # Properties for Part E
+//!
+//! 3. **A lookup finds a value exactly where an unexpired copy is stored**, whatever the value is. At any other
+//!    node it continues, with property 2. Only `values` counts: what this node once published may be outdated.
+//! 4. **Reading a value does not prolong its life**, although the requester may pass it on with the reported TTL.
+//! 5. **`Stored` is a promise.** When it leaves, this node has that value or a newer one on disk, and will republish
+//!    it until it expires. The sender has chosen the node, so that holds for any key.
 
 use crate::contact::Address;
 use crate::id::Id;
@@ -17,21 +32,18 @@ impl Peer {
         self.send(from, Message::Pong { rpc, me: self.id }, ctx);
     }
 
-    /// Handles FIND_NODE by replying with `Nodes`: the k known contacts closest to `target`, closest first.
+    /// Handles FIND_NODE from the node `asker` at the address `from`, with properties 1 and 2.
     ///
-    /// The reply omits the requester, whose id is `asker`. It includes contacts that are farther from
-    /// `target` than this node is, because a lookup must find all k closest nodes. It is sent even if it has
-    /// no contacts.
+    /// It may use `self.table` and [`Peer::send`].
     pub(crate) fn answer_find_node(&self, from: Address, rpc: Id, asker: Id, target: Id, ctx: &mut Ctx<'_>) {
         // solution: begin — Part C: answer a FindNode
         self.send(from, Message::Nodes { rpc, nodes: self.table.closest(target, asker) }, ctx);
         // solution: end
     }
 
-    /// Handles FIND_VALUE. If an unexpired value is stored under `key`, replies with `Found`, which carries
-    /// the value and its remaining TTL. Otherwise, replies as FIND_NODE does for `key`.
+    /// Handles FIND_VALUE from the node `asker` at the address `from`, with properties 1, 3 and 4.
     ///
-    /// Any value counts as found, including 0, `false` and the empty string.
+    /// It may use `self.values` and the other handlers.
     pub(crate) fn answer_find_value(&self, from: Address, rpc: Id, asker: Id, key: Id, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: answer a FindValue
         match self.values.get(key, ctx.now()) {
@@ -44,12 +56,10 @@ impl Peer {
         // solution: end
     }
 
-    /// Handles STORE: stores `value` with the TTL `lives`, and then replies with `Stored`.
+    /// Handles STORE of `value` with the TTL `lives`, with properties 1 and 5. It may use [`Peer::keep`].
     ///
-    /// The value must be stored through [`Peer::keep`], which also persists it and starts its timers, so that
-    /// it is durable before the reply leaves. The reply is `Stored` even if the node already has a newer
-    /// value. If the value does not fit, the provided check replies with a `Pong`, which shows that the node
-    /// is alive without confirming the store.
+    /// If the value does not fit, the provided check replies with a `Pong`, which shows that the node is alive
+    /// without confirming the store.
     pub(crate) fn answer_store(
         &mut self,
         from: Address,

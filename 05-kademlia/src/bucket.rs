@@ -1,8 +1,28 @@
 //! A k-bucket: up to k contacts from one range of distances (§2.2), and their replacement cache (§4.1).
 //!
-//! The longer a node has been up, the more likely it is to stay up. A full bucket therefore keeps its old
-//! contacts for as long as they respond. This also prevents an attacker from flushing the bucket with new
-//! ids.
+//! A **replacement** is a node that waits in the cache for a place in the bucket. A contact is **stale** from the
+//! timeout of a request to it until its next message.
+//!
+//! # Properties for Part B
+//!
+//! 1. **Old contacts come first.** Nothing but its own timeout evicts a contact, even a stale one. A node that has
+//!    been up for long is likely to stay up, and an attacker must not be able to flush the bucket with new ids.
+//! 2. **No place is wasted.** A node waits only while the bucket is full, and no id is held twice. The cache keeps the
+//!    k replacements that were seen most recently, because they are the most likely to be alive.
+//! 3. **The order shows recency.** Both lists begin with the node whose last message is the oldest, so that in time
+//!    every contact comes up for a check.
+//! 4. **Dead contacts are found, but no contact is flooded.** Each message of a node that has to wait leads to a ping
+//!    of the first contact, unless that contact was seen or pinged less than `quiet` ago.
+//! 5. **A timeout costs a node its place, but never shrinks the bucket.** A replacement is better than a contact that
+//!    has just timed out. A stale contact is better than none, because this node's own link may be what failed.
+//! 6. **An id cannot be stolen.** Any node can claim any id, so a message from another address is no evidence about a
+//!    contact's address or liveness. Only a stale contact can move, because its old address has stopped working.
+//!
+//! # Choices that the tests fix
+//!
+//! - A free place goes to the newest replacement, which counts as having sent a message at that moment.
+//! - A replacement has the address of its last message. One that times out leaves the cache.
+//! - A ping or a timeout does not reorder the contacts. A message that property 6 distrusts may count for the order.
 
 use crate::contact::Contact;
 use crate::id::Id;
@@ -16,47 +36,34 @@ pub struct Entry {
     pub contact: Contact,
     /// When a message from the contact was last received, or when a liveness check of it was last started.
     pub seen: Time,
-    /// Whether the contact is stale: a request to it timed out, but it stays in the bucket because no
-    /// replacement contact was available.
+    /// Whether the contact is stale.
     pub silent: bool,
 }
 
 /// The result of updating a bucket with the sender of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Heard {
-    /// The contact was already in the bucket.
+    /// The bucket already had a contact with the sender's id.
     Known,
     /// The contact has been added to the bucket.
     Added,
-    /// The bucket is full, so the contact went into the replacement cache (the list of contacts that wait for
-    /// a free slot).
+    /// The sender waits in the replacement cache.
     Spare,
-    /// The bucket is full, so the new contact went into the replacement cache. The caller must ping the
-    /// contact in this variant, which is the bucket's least recently seen one and may be dead.
+    /// The sender waits in the replacement cache, and the caller must ping the contact in this variant.
     Doubted(Contact),
 }
 
 /// A k-bucket and its replacement cache.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bucket {
-    /// At most k contacts, with the least recently seen at the head and the most recently seen at the tail.
+    /// The contacts, from the head to the tail.
     pub(crate) entries: Vec<Entry>,
-    /// The replacement cache: at most k contacts that did not fit into `entries`, the most recently seen
-    /// last.
+    /// The replacement cache.
     pub(crate) spares: Vec<Contact>,
 }
 
 impl Bucket {
-    /// Updates the bucket after a message from `contact` has arrived at time `now` (§2.2).
-    ///
-    /// - If its id is in the bucket, that entry moves to the tail, and the result is [`Heard::Known`]. If the
-    ///   address is the same or the entry is stale, the entry also takes `contact`'s address, is seen `now`,
-    ///   and is no longer stale. Otherwise its fields stay as they are.
-    /// - If the bucket has fewer than `k` entries, the contact is added at the tail: [`Heard::Added`].
-    /// - Otherwise the contact becomes the last element of the replacement cache, which holds each id once
-    ///   and drops its oldest element when it would exceed `k`. If the head entry was seen less than `quiet`
-    ///   ago, the result is [`Heard::Spare`]. If not, it is [`Heard::Doubted`] with the head contact, which
-    ///   stays at the head but counts as seen `now`.
+    /// Handles a message from `contact` that has arrived at time `now` (§2.2), with properties 1 to 4 and 6.
     pub fn heard(&mut self, contact: Contact, now: Time, k: usize, quiet: Duration) -> Heard {
         // solution: begin — Part B: update a bucket after a message from a contact
         if let Some(index) = self.entries.iter().position(|entry| entry.contact.id == contact.id) {
@@ -92,12 +99,8 @@ impl Bucket {
         // solution: end
     }
 
-    /// Updates the bucket after a request to `id` has timed out (§4.1).
-    ///
-    /// If `id` is in the replacement cache, it is removed from there. If it is in the bucket, it is evicted,
-    /// and the newest replacement is added at the tail, seen `now`. If there is no replacement, the entry
-    /// keeps its position and is marked as stale (`silent`), because this node's own connection may be what
-    /// failed. An unknown id is ignored.
+    /// Handles the timeout of a request to `id` at time `now` (§4.1), with properties 1 to 3 and 5. The bucket may
+    /// not know that id.
     pub fn failed(&mut self, id: Id, now: Time) {
         // solution: begin — Part B: replace a contact that does not answer
         self.spares.retain(|spare| spare.id != id);

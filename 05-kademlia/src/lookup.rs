@@ -1,10 +1,35 @@
+// solution: file — Part C: the iterative lookup
 //! The iterative node lookup, which finds the k nodes closest to a target id (§2.3).
 //!
-//! The initiator queries the closest nodes that it knows, learns of closer ones from their replies, and
-//! queries those in turn. Each hop extends the common prefix with the target by at least one bit, so a lookup
-//! among n nodes takes O(log n) hops. It keeps α queries in flight, so that one dead node does not stall it.
+//! A [`Lookup`] only tracks state. The [`search`](crate::search) module sends its queries and reports what becomes of
+//! each. It calls [`to_ask`](Lookup::to_ask) and [`is_over`](Lookup::is_over) at the start and after every event.
 //!
-//! [`Lookup`] only tracks state. The [`search`](crate::search) module sends its queries.
+//! A **candidate** is a node that the lookup has learned of. The **shortlist** is the k candidates closest to the
+//! target among those that have not failed, or all of those if there are fewer.
+//!
+//! # Properties for Part C
+//!
+//! 1. **The result is the best that can be known.** The lookup is over exactly when the whole shortlist has replied.
+//!    Until then, a reply could still reveal a closer node.
+//! 2. **No query is wasted.** Only nodes on the shortlist are queried, closest first, and none twice.
+//! 3. **Repetition changes nothing.** Replies name nodes that the lookup already knows, even dead ones, and one reply
+//!    may name an id twice. Each id is one candidate, with the address and the hop at which it was first learned.
+//! 4. **The load is limited.** No query starts while α are in flight, because the next reply may reveal better
+//!    candidates. Property 6 has the only exception.
+//! 5. **A dead node stalls nothing.** A query that the limit allows is never held back. A slow query no longer counts
+//!    as in flight, but its reply is as good as any other.
+//! 6. **The end is quick.** While the last α replies have all made no progress, the lookup is probably near the target
+//!    and must query its whole shortlist anyway. The limit is then k instead of α.
+//! 7. **Other nodes have no effect.** A reply or a failure of a node that is not a candidate leaves the lookup equal to
+//!    what it was. That can happen because another node may have taken over a candidate's address.
+//!
+//! # Choices that the tests fix
+//!
+//! - A reply makes **progress** if it names a node that is closer than every candidate so far, failed or not.
+//! - For property 6, a query that becomes slow counts as a reply without progress. Its late reply counts as another
+//!   reply, and a failure does not count at all.
+//! - No candidate is ever dropped, because the invariants and Part E read them all from
+//!   [`candidates`](Lookup::candidates).
 
 use crate::contact::Contact;
 use crate::id::{Distance, Id};
@@ -18,8 +43,7 @@ pub enum Standing {
     Unasked,
     /// The query is in flight.
     Asked,
-    /// Half of the request timeout has passed without a reply. The query no longer counts toward the limit of
-    /// α concurrent queries, but the lookup still waits for its reply.
+    /// Half of the request timeout has passed without a reply.
     Slow,
     /// The candidate has replied.
     Answered,
@@ -57,7 +81,8 @@ pub struct Lookup {
 }
 
 impl Lookup {
-    /// Creates a lookup whose initial candidates are `known`.
+    /// Creates a lookup whose initial candidates are `known`, in any order. There may be none, or more than k.
+    /// `alpha` is from 1 to `k`.
     pub fn new(target: Id, k: usize, alpha: usize, known: Vec<Contact>) -> Self {
         let mut lookup =
             Lookup { target, k, alpha, candidates: BTreeMap::new(), in_flight: 0, without_progress: 0 };
@@ -74,55 +99,40 @@ impl Lookup {
         }
     }
 
-    /// Returns the k closest candidates that have not failed, closest first.
-    fn k_closest(&self) -> impl Iterator<Item = &Candidate> {
+    /// Returns the shortlist, closest first.
+    fn shortlist(&self) -> impl Iterator<Item = &Candidate> {
         self.candidates.values().filter(|candidate| candidate.standing != Standing::Failed).take(self.k)
     }
 
-    /// Returns the candidates to query now, closest first, and marks them as [`Standing::Asked`].
-    ///
-    /// Only unqueried candidates among `k_closest` qualify. The result contains as many as possible without
-    /// exceeding α queries in flight, so each reply or failure immediately allows another query. While
-    /// `without_progress` is at least α, the limit is k instead of α.
+    /// Returns the candidates to query now, with properties 2 and 4 to 6. The caller queries all of them.
     pub fn to_ask(&mut self) -> Vec<Contact> {
-        // solution: begin — Part C: choose the candidates to query
         // After a round without progress, the paper queries all the remaining k closest at once (§2.3).
         let width = if self.without_progress < self.alpha { self.alpha } else { self.k };
         let free = width.saturating_sub(self.in_flight);
-        let unasked = self.k_closest().filter(|candidate| candidate.standing == Standing::Unasked);
+        let unasked = self.shortlist().filter(|candidate| candidate.standing == Standing::Unasked);
         let next: Vec<Contact> = unasked.take(free).map(|candidate| candidate.contact).collect();
         for contact in &next {
             self.set(contact.id, Standing::Asked);
         }
         next
-        // solution: end
     }
 
-    /// Records that candidate `id` has replied with the contacts `found`, which may be in any order. Does
-    /// nothing if `id` is not a candidate.
-    ///
-    /// The candidate becomes [`Standing::Answered`], and the contacts become candidates one hop beyond it. If
-    /// one of them is closer than every previous candidate, `without_progress` is reset to 0. Otherwise it
-    /// grows by 1.
+    /// Handles the reply of node `id`, with properties 3 and 5 to 7. It names the contacts `found`, in any order.
     pub fn answered(&mut self, id: Id, found: Vec<Contact>) {
-        // solution: begin — Part C: record a candidate's reply
         let Some(hop) = self.set(id, Standing::Answered) else { return };
         let before = self.candidates.keys().next().copied();
         self.add(found, hop.saturating_add(1));
         let made_progress = self.candidates.keys().next().copied() != before;
         self.without_progress = if made_progress { 0 } else { self.without_progress + 1 };
-        // solution: end
     }
 
-    /// Records that node `id` has not replied within half of the timeout. This lets the lookup send another
-    /// query, and counts as a reply without progress, so that the timeouts of several dead nodes overlap
-    /// instead of adding up.
+    /// Handles a query to `id` that has become slow, with properties 5 and 6.
     pub fn passed_over(&mut self, id: Id) {
         self.set(id, Standing::Slow);
         self.without_progress += 1;
     }
 
-    /// Records that the query to `id` has timed out.
+    /// Handles the failure of the query to `id`, which need not have been slow first, with properties 5 and 7.
     pub fn failed(&mut self, id: Id) {
         self.set(id, Standing::Failed);
     }
@@ -141,32 +151,25 @@ impl Lookup {
         Some(candidate.hop)
     }
 
-    /// Returns whether the lookup is complete: each of the k closest candidates that have not failed has
-    /// replied.
-    ///
-    /// A slow candidate has not replied, and a round without progress does not end the lookup. If all
-    /// candidates have failed, or there are none, the lookup is complete.
+    /// Returns whether the lookup is complete, with property 1.
     pub fn is_over(&self) -> bool {
-        // solution: begin — Part C: check whether a lookup is complete
-        self.k_closest().all(|candidate| candidate.standing == Standing::Answered)
-        // solution: end
+        self.shortlist().all(|candidate| candidate.standing == Standing::Answered)
     }
 
-    /// Returns up to k of the closest candidates that have replied, closest first.
+    /// Returns the k closest of the candidates that have replied so far, closest first, or all if there are fewer.
     pub fn found(&self) -> Vec<Contact> {
         let answered = self.candidates.values().filter(|candidate| candidate.standing == Standing::Answered);
         answered.take(self.k).map(|candidate| candidate.contact).collect()
     }
 
-    /// Returns all candidates, including failed ones, closest first.
+    /// Returns every candidate in its current state, closest first.
     pub fn candidates(&self) -> impl Iterator<Item = &Candidate> {
         self.candidates.values()
     }
 
     /// Returns the candidates that were queried, closest first.
     pub fn steps(&self) -> Vec<Step> {
-        self.candidates
-            .values()
+        self.candidates()
             .filter(|candidate| candidate.standing != Standing::Unasked)
             .map(|candidate| Step {
                 node: candidate.contact.address,

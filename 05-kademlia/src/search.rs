@@ -1,5 +1,22 @@
 //! Searches. A search runs a [`Lookup`] over the network, and then uses its result to join, to store a value
 //! or to answer a client (§2.3).
+//!
+//! # Properties for Part E
+//!
+//! 1. **A value goes where later lookups will end**: to every node that its own lookup has found.
+//! 2. **This node is a replica exactly if it deserves to be**, that is, if it is one of the k closest among itself
+//!    and those nodes. Its copy is then like any other replica's, also after an update. A distant node writes no
+//!    copy, because later updates would not reach it.
+//! 3. **A search ends when all its STOREs have been answered or have timed out**, so that its client learns the
+//!    true number of copies.
+//! 4. **A successful lookup shortens later ones.** It leaves one cached copy, as close to the key as possible, on a
+//!    node that is known to be alive and to lack the value. Without such a node, it leaves none.
+//! 5. **Distant copies expire sooner**, because updates do not reach them. If n candidates, in any state, are closer
+//!    to the key than the receiver, its TTL is the remaining one halved n / k times (rounded down, and at most 16).
+//!
+//! # Choice that the tests fix
+//!
+//! - Every STORE is sent through `Peer::request` with its receiver's id, so that a timeout reaches the routing table.
 
 use crate::contact::{Address, Contact};
 use crate::id::Id;
@@ -166,14 +183,10 @@ impl Peer {
         }
     }
 
-    /// Stores `value` with the TTL `lives` on the result of the lookup of search `number`. `found` contains
-    /// up to k other nodes, closest to the key first.
+    /// Stores `value` with the TTL `lives` now that the lookup of search `number` is over, with properties 1 to 3.
+    /// `found` contains up to k nodes, closest to the key first, and never this node.
     ///
-    /// Each of them is sent a `Store` through [`Peer::request`] with `Why::Store(number)`, and
-    /// `search.storing` is set to their count. A lookup never returns its own initiator, so this node also
-    /// stores the value with [`Peer::keep`] if, and only if, `found` has fewer than k nodes or this node is
-    /// closer to the key than the last of them. That includes a key that it already stores, because the value
-    /// may be an update.
+    /// It may use [`Peer::keep`] and [`Peer::request`]. [`Why`] and [`Peer::took`] show how replies are counted.
     fn store(&mut self, number: u32, found: &[Contact], value: Value, lives: Duration, ctx: &mut Ctx<'_>) {
         let Some(search) = self.searches.get_mut(&number) else { return };
         let me = self.id;
@@ -221,13 +234,10 @@ impl Peer {
         }
     }
 
-    /// Finishes search `number` because node `holder` has returned `value` with the remaining TTL `lives`,
-    /// and caches the value along the lookup path (§2.3).
+    /// Finishes search `number` because node `holder` has returned `value` with the remaining TTL `lives`, with
+    /// properties 4 and 5 (§2.3). The lookup has not yet been given that reply.
     ///
-    /// The closest candidate that has replied without the value, if there is one, is sent a `Store` through
-    /// [`Peer::request`], with [`Why::Gift`]. `holder` is not yet marked as answered. If n candidates, in any
-    /// state, are closer to the key than the receiver, the TTL of the copy is `lives` halved n / k times
-    /// (rounded down, and at most 16 times).
+    /// It may use [`Lookup::candidates`] and [`Peer::request`]. No search is left to wait for a reply; see [`Why`].
     fn found(&mut self, number: u32, holder: Id, value: Value, lives: Duration, ctx: &mut Ctx<'_>) {
         let Some(Search { mut lookup, goal, .. }) = self.searches.remove(&number) else { return };
         let key = lookup.target;

@@ -3,6 +3,20 @@
 //! Bucket 0 covers 1/2 of the id space, bucket 1 covers 1/4, and so on, but each holds at most k contacts. A
 //! node therefore knows almost all nodes close to it, and only a sample of the distant ones. That is enough
 //! to route: the bucket that covers a key holds contacts that share at least one more prefix bit with it.
+//!
+//! # Properties for Part B
+//!
+//! 1. **Every message reaches its sender's bucket**, and no other, because routing relies on each bucket's range.
+//! 2. **A node is not its own contact**, or it would send requests to itself.
+//! 3. **A requester gets the best contacts in the whole table**: the k closest to its target, closest first, or as
+//!    many as there are. None of the k places goes to the requester itself, or to a replacement.
+//! 4. **Stale contacts are the last resort.** Each is likely to cost a timeout, so a requester never gets one if it
+//!    can get any live contact. But they are all that a node has after an outage, and it must be able to reconnect.
+//!
+//! # Choices that the tests fix
+//!
+//! - `buckets` ends with the last bucket that a message has reached.
+//! - A message with the node's own id has the result [`Heard::Known`].
 
 use crate::bucket::{Bucket, Heard};
 use crate::contact::{Address, Contact};
@@ -29,11 +43,9 @@ impl Table {
         Table { me, k, quiet, buckets: Vec::new() }
     }
 
-    /// Updates the bucket of `contact` after a message from it, and returns the result of [`Bucket::heard`].
+    /// Handles a message from `contact`, with properties 1 and 2, and returns what it has done to the bucket.
     ///
-    /// The bucket's index is the common prefix length of the contact and this node. `buckets` grows just
-    /// enough to contain that index. The node's own id is never stored: for it, the result is
-    /// [`Heard::Known`] and nothing changes.
+    /// It may use [`Bucket::heard`] and [`Id::shared_bits`].
     pub fn heard(&mut self, contact: Contact, now: Time) -> Heard {
         // solution: begin — Part B: find the bucket of a contact
         let shared = self.me.shared_bits(contact.id);
@@ -87,11 +99,9 @@ impl Table {
         to_ping
     }
 
-    /// Returns the k contacts closest to `target`, closest first, or all of them if there are fewer.
+    /// Returns the contacts for the requester `asker`, which looks for `target`, with properties 3 and 4.
     ///
-    /// The contact with the id `asker` and the replacement caches are excluded. So are stale (`silent`)
-    /// contacts, unless the result would be empty: then the k closest stale contacts are returned, so that a
-    /// node can reconnect after it has been isolated.
+    /// It may use `buckets_by_distance`, which keeps large simulations fast.
     pub fn closest(&self, target: Id, asker: Id) -> Vec<Contact> {
         // solution: begin — Part B: find the contacts nearest to an id
         let mut found: Vec<Contact> = Vec::with_capacity(2 * self.k);

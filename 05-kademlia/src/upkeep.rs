@@ -1,4 +1,36 @@
 //! Maintenance under churn: joining, refreshing buckets, and republishing values (§2.3 to §2.5).
+//!
+//! A node's **neighbors** are the nodes closest to its id. Nodes learn of each other only from lookups and other
+//! requests.
+//!
+//! # Properties for Part D
+//!
+//! 1. **A node that joins and its neighbors learn of each other**, or lookups for keys near its id would miss it.
+//!    That holds for every join, also a repeated one, whatever other searches are running.
+//! 2. **A join reaches every range that can have nodes.** The node needs contacts there, and the nodes there need to
+//!    learn of it, even if its bucket for them is full. No lookup is spent on a range that is known to be empty.
+//! 3. **A refresh queries its bucket's range**, whatever the bucket holds, because any contact may have died.
+//! 4. **Refreshes spread over the range.** If they kept ending at the same nodes, they would overload those and
+//!    discover no others.
+//!
+//! # Properties for Part E
+//!
+//! 5. **One surviving copy restores the others.** Any node that stores an unexpired value republishes it in time to
+//!    the nodes that are closest then, wherever it lies itself and whichever contacts it has.
+//! 6. **Republishing changes neither a value nor its expiration time.** Otherwise no value would ever expire, or a
+//!    node could bring back one that it published before another node's update.
+//! 7. **A value costs about k STOREs per refresh interval, not k²**, although all its replicas run the same code and
+//!    receive each STORE at almost the same time.
+//! 8. **A new replica does not wait for a republish.** A new contact is sent an unexpired value at once if it is one
+//!    of this node's k closest contacts to the key, subject to property 9. Any other new contact is not.
+//! 9. **Only one replica sends it that value**: the one that knows no node closer to the key, apart from the new one.
+//!
+//! # Choices that the tests fix
+//!
+//! - Property 1 takes one search, with `Goal::Join`. It also covers the range of the closest neighbor's bucket.
+//! - Any other range takes one search, with `Goal::Refresh`, and no refresh repeats an earlier target.
+//! - `Timer::Replicate` fires from 1 to 1.25 times `settings.refresh` after a key's last STORE, and all of that
+//!   range is used.
 
 use crate::contact::{Address, Contact};
 use crate::id::Id;
@@ -85,12 +117,10 @@ impl Peer {
         ctx.set_timer(Timer::Check, self.settings.refresh);
     }
 
-    /// Continues the join once the routing table has its first contact: starts a lookup of this node's own
-    /// id, with [`Goal::Join`] (§2.3). A node in client mode skips the lookup.
+    /// Continues the join once the routing table has its first contact (§2.3), with property 1. The first node of a
+    /// network makes this call once others have contacted it. A node in client mode has nothing more to do.
     ///
-    /// Any other node starts it at every call, also when it joins again after a failed attempt or a restart, and
-    /// while other searches are running. The first node of a network makes this call once others have
-    /// contacted it.
+    /// It may use [`Peer::search`].
     pub(crate) fn found_network(&mut self, ctx: &mut Ctx<'_>) {
         self.has_joined = true;
         self.tries = 0;
@@ -105,10 +135,10 @@ impl Peer {
         // solution: end
     }
 
-    /// Completes the join after the lookup of this node's own id has returned `neighbours`, closest first.
+    /// Completes the join after the search with [`Goal::Join`] has returned `neighbours`, closest first, with
+    /// property 2.
     ///
-    /// Refreshes, once each, all buckets that are farther away than the bucket of the closest neighbor. That
-    /// bucket itself is not refreshed.
+    /// It may use [`Peer::refresh`].
     pub(crate) fn joined(&mut self, neighbours: &[Contact], ctx: &mut Ctx<'_>) {
         let Some(closest) = neighbours.first() else {
             self.join(ctx);
@@ -124,11 +154,9 @@ impl Peer {
         // solution: end
     }
 
-    /// Refreshes bucket number `shared` by starting one lookup, with [`Goal::Refresh`], of a random id in its
-    /// range (§2.3). Each call must use a new random id. The lookup is needed even if the bucket is empty or
-    /// full, or if all contacts are stale.
+    /// Refreshes bucket number `shared` (§2.3), with properties 3 and 4.
     ///
-    /// [`Peer::search`] restarts the bucket's refresh timer.
+    /// It may use [`Id::sharing`], [`Peer::random_id`] and [`Peer::search`], which restarts the bucket's timer.
     pub(crate) fn refresh(&mut self, shared: usize, ctx: &mut Ctx<'_>) {
         // solution: begin — Part D: refresh a bucket
         let target = self.id.sharing(shared, self.random_id());
@@ -136,14 +164,9 @@ impl Peer {
         // solution: end
     }
 
-    /// Handles a contact that was just added to the routing table, and transfers to it the keys for which it
-    /// should be a replica (§2.5).
+    /// Handles a contact that was just added to the routing table (§2.5), with properties 8 and 9.
     ///
-    /// For each unexpired value, consider the k known contacts closest to its key, excluding `newcomer`. The
-    /// key is transferred if both conditions hold:
-    ///
-    /// - This node is closer to the key than all of them, so that only one replica sends the value.
-    /// - There are fewer than k of them, or `newcomer` is closer to the key than the farthest.
+    /// It may use `self.values` and `self.table`.
     pub(crate) fn welcome(&mut self, newcomer: Contact, ctx: &mut Ctx<'_>) {
         if self.is_client() {
             return;
@@ -219,10 +242,8 @@ impl Peer {
         self.replicate_later(key, ctx);
     }
 
-    /// Restarts [`Timer::Replicate`] for `key`, after a STORE of that key has been received (§2.5).
-    ///
-    /// The delay is random, from `settings.refresh` to 1.25 times that, so that one replica republishes first
-    /// and its STORE postpones the timers of the others.
+    /// Schedules the next republish of `key` (§2.5), with properties 5 and 7. [`Peer::keep`] calls this for every
+    /// copy that arrives, also for one that it refuses as too old.
     pub(crate) fn replicate_later(&mut self, key: Id, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: postpone replication after a Store
         // The sender has also stored the value on the other replicas, so none needs to republish within the
@@ -233,11 +254,9 @@ impl Peer {
         // solution: end
     }
 
-    /// Republishes the value under `key` to the nodes that are now closest to it, by starting a search with
-    /// [`Goal::Store`] and no client (§2.5).
+    /// Handles [`Timer::Replicate`] for `key` (§2.5), with properties 5 and 6. The value may be gone by now.
     ///
-    /// The value is the one in `self.values`, even if this node once published another, and it keeps its
-    /// remaining TTL. Does nothing if the value is missing or has expired.
+    /// It may use [`Peer::search`]. No client waits for the result.
     pub(crate) fn replicate(&mut self, key: Id, ctx: &mut Ctx<'_>) {
         // solution: begin — Part E: replicate a value
         let now = ctx.now();

@@ -1,4 +1,18 @@
 //! A node's local key-value store, in which every value has an expiration time (§2.5).
+//!
+//! Every publication starts with the same TTL, and nodes forward a value with the TTL that remains.
+//!
+//! # Properties for Part E
+//!
+//! 1. **The latest publication of a key wins**, in whatever order the copies arrive. Old copies keep circulating
+//!    for hours after an update.
+//! 2. **Other nodes cannot exhaust the store.** It never holds more than [`MOST`] values. That limit never costs it
+//!    a value that it already has, or an update of one.
+//! 3. **A value is returned for its whole TTL, and no longer**, although the timer that deletes it may fire late.
+//!
+//! # Choice that the tests fix
+//!
+//! - A copy that is exactly as old as the stored value is refused.
 
 use crate::id::Id;
 use crate::value::Value;
@@ -23,11 +37,8 @@ pub struct Kept {
 pub struct Values(BTreeMap<Id, Kept>);
 
 impl Values {
-    /// Stores `value` under `key` until `expires`, and returns whether it was stored.
-    ///
-    /// An existing value is replaced only if the new one expires strictly later. Nodes forward values with
-    /// their remaining TTL, so a later expiration time means a later publication, and a delayed old copy
-    /// cannot overwrite a newer value. A new key is refused if the store already holds [`MOST`] values.
+    /// Handles a copy of `value` that is valid until `expires`, with properties 1 and 2. Returns whether it was
+    /// stored under `key`.
     pub fn store(&mut self, key: Id, value: Value, expires: Time) -> bool {
         // solution: begin — Part E: keep the value that was published last
         let is_new = match self.0.get(&key) {
@@ -46,8 +57,7 @@ impl Values {
         size <= Value::MAX_BYTES && (self.0.len() < MOST || self.0.contains_key(&key))
     }
 
-    /// Returns the value under `key`, or `None` if there is none or it has expired, that is, if
-    /// `now >= expires`. An expired value can still be in the map, because its timer may fire late.
+    /// Returns the value that `key` has at time `now`, if any, with property 3.
     pub fn get(&self, key: Id, now: Time) -> Option<&Kept> {
         // solution: begin — Part E: get an unexpired value
         self.0.get(&key).filter(|kept| now < kept.expires)

@@ -204,17 +204,15 @@ fn part_b_contact_keeps_its_address_while_that_answers() {
     expect_contacts("a stale contact takes the new address", "entries", &[moved], &contacts(&bucket));
     expect_tail("a stale contact that takes a new address is live again", moved, 4, &bucket);
 
-    // This bucket has two contacts, so that a move to the tail is visible. The message at 5 s comes from the
-    // wrong address, so contact 1 still counts as last seen at 1 s.
+    // The message at 5 s comes from the wrong address, so contact 1 still counts as last seen at 1 s. Its entry
+    // may be at either position.
     let mut bucket = self::bucket(2);
     let heard = bucket.heard(moved, at(5), K, QUIET);
     expect_labeled("a known id at another address is reported as known", "heard()", Heard::Known, heard);
-    expect_tail(
-        "a known id at another address moves to the tail, but keeps its fields",
-        member(1),
-        1,
-        &bucket,
-    );
+    let expected = Entry { contact: member(1), seen: at(1), silent: false };
+    let entry = bucket.entries().iter().find(|entry| entry.contact.id == moved.id);
+    let rule = "a message from another address is no evidence that a contact is alive";
+    expect_labeled(rule, "entry", Some(&expected), entry);
 }
 
 /// A model of a bucket: one list of all its contacts, in the order in which they last moved.
@@ -242,13 +240,19 @@ impl Model {
         self.records.iter().position(|record| record.entry.contact.id == id)
     }
 
+    /// Returns whether `sender` claims the id of a live contact that has another address.
+    fn distrusts(&self, sender: Contact) -> bool {
+        let entries = self.entries();
+        entries.iter().any(|entry| entry.contact.id == sender.id && entry.contact != sender && !entry.silent)
+    }
+
     fn heard(&mut self, contact: Contact, now: Time) -> Heard {
+        let is_distrusted = self.distrusts(contact);
         let entry = Entry { contact, seen: now, silent: false };
         if let Some(index) = self.position(contact.id) {
             let old = self.records.remove(index);
             if !old.is_spare {
-                let is_confirmed = old.entry.silent || old.entry.contact == contact;
-                self.records.push(if is_confirmed { Record { entry, is_spare: false } } else { old });
+                self.records.push(if is_distrusted { old } else { Record { entry, is_spare: false } });
                 return Heard::Known;
             }
         }
@@ -324,17 +328,20 @@ fn part_b_bucket_agrees_with_a_model() {
                 bucket.failed(id, at(second));
                 model.failed(id, at(second));
                 (
-                    "a timeout changes exactly what the contract of `failed` lists",
+                    "after a timeout, the bucket has the properties and choices of bucket.rs",
                     format!("failed({id:.4}, {second}s)"),
                 )
             } else {
                 let sender = contact(random.between(1..3) as u32, id);
                 let call =
                     format!("heard({}, {second}s, k = {k}, quiet = {quiet:?})", describe_contact(&sender));
-                let expected = format!("{:?}", model.heard(sender, at(second)));
-                let got = format!("{:?}", bucket.heard(sender, at(second), k, quiet));
-                expect_step("`heard` returns the case that applies", &before, &call, &expected, &got);
-                ("a message changes exactly what the contract of `heard` lists", call)
+                let got = bucket.heard(sender, at(second), k, quiet);
+                // A distrusted message may move the entry to the tail, as the model does, or leave it in place.
+                let is_ignored = model.distrusts(sender) && bucket.entries() == model.entries();
+                let expected = if is_ignored { Heard::Known } else { model.heard(sender, at(second)) };
+                let rule = "`heard` reports where the sender is, and requests the pings of property 4";
+                expect_step(rule, &before, &call, &format!("{expected:?}"), &format!("{got:?}"));
+                ("after a message, the bucket has the properties and choices of bucket.rs", call)
             };
 
             let expected = describe_bucket(&model.entries(), &model.spares());

@@ -70,7 +70,34 @@ fn part_c_lookup_asks_the_nearest_first_and_keeps_alpha_under_way() {
     // 99 was never a candidate.
     let before = lookup.clone();
     lookup.answered(near(99).id, vec![near(2)]);
-    expect_labeled("a reply from a node that is not a candidate changes nothing", "lookup", before, lookup);
+    expect_labeled("a reply from a node that is not a candidate changes nothing", "lookup", &before, &lookup);
+    lookup.failed(near(99).id);
+    let rule = "the failure of a node that is not a candidate changes nothing";
+    expect_labeled(rule, "lookup", &before, &lookup);
+
+    check_repeated_contacts();
+}
+
+/// One reply names the new node 5 twice, and a later one names the id of 20 with another address.
+fn check_repeated_contacts() {
+    let k = 5;
+    let alpha = 2;
+    let mut lookup = Lookup::new(Id::default(), k, alpha, vec![near(10), near(20)]);
+    lookup.to_ask(); // Queries 10 and 20.
+
+    lookup.answered(near(10).id, vec![near(5), near(30), near(5)]);
+    let expected = [near(5), near(10), near(20), near(30)];
+    let rule = "a contact that one reply names twice is one candidate";
+    expect_contacts(rule, "candidates()", &expected, &contacts(&lookup));
+
+    lookup.to_ask(); // Queries 5.
+    lookup.answered(near(5).id, vec![contact(99, near(20).id)]);
+    let rule = "a candidate keeps the address at which it was first learned";
+    expect_contacts(rule, "candidates()", &expected, &contacts(&lookup));
+}
+
+fn contacts(lookup: &Lookup) -> Vec<Contact> {
+    lookup.candidates().map(|candidate| candidate.contact).collect()
 }
 
 /// A lookup starts with the candidates 10, 20, …, 80, and receives alpha replies in a row that make no progress,
@@ -324,18 +351,23 @@ fn part_c_lookup_agrees_with_a_model() {
     }
 }
 
-/// Compares `to_ask` and `is_over` with the model.
+/// Compares `to_ask`, `is_over` and `found` with the model.
 fn check_queries(lookup: &mut Lookup, model: &mut Model) {
     let before = model.describe();
-    let rule = "the closest unqueried candidates are queried, up to the limit that `without_progress` sets";
+    let rule = "the closest unqueried candidates are queried, up to the limit of properties 4 to 6";
     expect_step(rule, &before, "to_ask()", &addresses(&model.query()), &addresses(&lookup.to_ask()));
-    let rule = "the queried candidates are marked as Asked, and the others keep their states";
+    let rule = "candidates() has every candidate in its current state, closest first";
     let expected = describe_candidates(model.candidates.values());
     expect_step(rule, &before, "to_ask()", &expected, &describe_candidates(lookup.candidates()));
 
     let rule = "a lookup is complete exactly when the k closest candidates that have not failed have replied";
     let is_over = model.awaited().is_empty();
     expect_step(rule, &model.describe(), "is_over()", &is_over.to_string(), &lookup.is_over().to_string());
+
+    let rule = "at any time, the result is the k closest of the candidates that have replied";
+    let replied = model.in_states(&[Standing::Answered]);
+    let expected: Vec<Contact> = replied.iter().take(model.k).map(|candidate| candidate.contact).collect();
+    expect_step(rule, &model.describe(), "found()", &addresses(&expected), &addresses(&lookup.found()));
 }
 
 /// Lets one pending query be answered with some of `nodes`, become slow, or time out.
@@ -353,7 +385,7 @@ fn check_random_event(lookup: &mut Lookup, model: &mut Model, nodes: &[Contact],
         model.reply(candidate, &found);
         lookup.answered(contact.id, found);
 
-        let rule = "a reply marks its sender as Answered, and adds every new contact one hop beyond it";
+        let rule = "after a reply, its sender is Answered, its new contacts are one hop beyond it, and the rest is unchanged";
         let expected = describe_candidates(model.candidates.values());
         expect_step(rule, &before, &call, &expected, &describe_candidates(lookup.candidates()));
     } else if candidate.standing == Standing::Asked {

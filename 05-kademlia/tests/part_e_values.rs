@@ -1010,7 +1010,7 @@ fn check_random_transfers(seed: u64) {
 
         let ids: Vec<Id> = contacts.iter().map(|contact| contact.id).collect();
         let rule = format!(
-            "a new contact receives exactly the unexpired values that meet both conditions (node {me:?}, k = {k}, new contact {:?}, contacts {ids:?})",
+            "a new contact receives exactly the unexpired values of properties 8 and 9 in upkeep.rs (node {me:?}, k = {k}, new contact {:?}, contacts {ids:?})",
             newcomer.id
         );
         expect_labeled(rule, "Stores sent (receiver, key, TTL)", expected, stores(&sent));

@@ -44,7 +44,7 @@ pub struct Rules {
 
 /// Coverage goals: rare states that at least one seed of a randomized test must reach, to show that the test
 /// exercises them.
-pub mod situation {
+pub mod coverage_goal {
     /// A node that stores a value receives an older value for the same key.
     pub const OLD_COPY: &str = "an outdated copy reaches a node that has a newer value";
 }
@@ -360,7 +360,7 @@ impl Monitor<Node> for Rules {
                 {
                     self.expiry_before_store = Some((*key, kept.expires));
                     if kept.value != *value && at + *lives < kept.expires {
-                        coverage.reach(situation::OLD_COPY);
+                        coverage.reach(coverage_goal::OLD_COPY);
                     }
                 }
 

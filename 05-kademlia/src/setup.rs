@@ -310,7 +310,7 @@ impl Setup for Roles {
 
     /// Runs the phase with random faults for `length`. Halfway through, it overwrites the workload's first
     /// key, so that outdated copies compete with the new value.
-    fn endure(&self, sim: &mut Sim<Node>, length: Duration) {
+    fn run_fault_phase(&self, sim: &mut Sim<Node>, length: Duration) {
         sim.run_for(length / 2);
         let rpc = Id::of("another value");
         let key = client::key(0);
@@ -321,7 +321,7 @@ impl Setup for Roles {
 
     /// Checks the liveness goal. A failure names the keys that the client has not found.
     fn recover(&self, sim: &mut Sim<Node>, done: &mut dyn FnMut(&Sim<Node>) -> bool) {
-        sim.must_reach_explained(Self::GOAL, self.patience(), done, &missing_values);
+        sim.must_reach_explained(Self::GOAL, self.liveness_timeout(), done, &missing_values);
     }
 
     /// Chooses the nodes that keep running once the faults stop: the workload generator, the bootstrap nodes,
@@ -339,7 +339,7 @@ impl Setup for Roles {
 
     /// Returns the time limit for reaching the liveness goal: 5 refresh intervals, plus time for the client
     /// to look up all stored values several times.
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         5 * Duration::from(self.refresh) + 20 * self.settles()
     }
 

@@ -9,7 +9,7 @@ use simnet::rule::expect_that;
 
 /// Computes the distances between ids that differ in their first bytes, in their last byte, or anywhere.
 #[test]
-fn part_a_distance_is_the_exclusive_or_as_a_number() {
+fn part_a_distance_is_the_big_endian_xor_of_two_ids() {
     // Each case has the first bytes of two ids, and the upper 128 bits of their distance. The shifts move the
     // XOR of those bytes to the top of the `u128`.
     let cases = [
@@ -87,7 +87,7 @@ fn part_a_distance_is_a_metric() {
 
 /// Counts the leading bits that two ids have in common, for every position of their first difference.
 #[test]
-fn part_a_shared_bits_are_counted_from_the_first() {
+fn part_a_shared_bits_is_the_common_prefix_length() {
     let mut last = Id::default();
     last.0[19] = 1;
 

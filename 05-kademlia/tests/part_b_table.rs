@@ -98,7 +98,7 @@ fn part_b_full_bucket_keeps_its_old_contacts() {
 /// New contacts arrive at a full bucket. Its contacts 1, 2 and 3 were seen at 1, 2 and 3 s, and `QUIET` is
 /// 600 s.
 #[test]
-fn part_b_full_bucket_has_its_oldest_contact_checked_after_a_long_silence() {
+fn part_b_full_bucket_pings_its_least_recently_seen_contact() {
     let mut bucket = bucket(3);
 
     // At 700 s, contact 1 has not been seen for longer than `QUIET`. Contacts 4 and 5 arrive one after the
@@ -129,7 +129,7 @@ fn part_b_full_bucket_has_its_oldest_contact_checked_after_a_long_silence() {
 
 /// Requests to the contacts of a full bucket time out, while it has replacements and after it has run out.
 #[test]
-fn part_b_silent_contact_makes_room_for_the_newest_spare() {
+fn part_b_failed_contact_is_replaced_from_the_replacement_cache() {
     // The entries are 1, 2 and 3, and the replacements are 4 and 5.
     let mut bucket = bucket(5);
     bucket.failed(member(2).id, at(6));
@@ -189,7 +189,7 @@ fn part_b_silent_contact_makes_room_for_the_newest_spare() {
 
 /// Messages arrive with the id of contact 1, but from the address of node 99.
 #[test]
-fn part_b_contact_keeps_its_address_while_that_answers() {
+fn part_b_contact_changes_address_only_after_the_old_one_fails() {
     // At 2 s, contact 1 is still live.
     let mut bucket = bucket(1);
     let moved = contact(99, member(1).id);
@@ -352,7 +352,7 @@ fn part_b_bucket_agrees_with_a_model() {
 
 /// The node with the id 0 receives messages. Each sender's bucket is the number of leading zeros of its id.
 #[test]
-fn part_b_table_sorts_contacts_by_the_bits_that_they_share() {
+fn part_b_table_assigns_buckets_by_common_prefix_length() {
     let mut table = Table::new(Id::default(), K, QUIET);
     // These ids belong in the buckets 0, 1, 1 and 7.
     let first_bytes = [0b1000_0000, 0b0100_0000, 0b0110_0000, 0b0000_0001];
@@ -418,7 +418,7 @@ fn part_b_table_finds_the_k_nearest_contacts() {
 
 /// The contacts of a table become stale one after another, and `closest(target, requester)` is called in between.
 #[test]
-fn part_b_table_names_silent_contacts_only_when_it_has_no_others() {
+fn part_b_table_returns_stale_contacts_only_without_live_ones() {
     // The target is the id of `near`, and `far` is farther from that target. The requester is the node itself.
     let mut table = Table::new(Id::default(), K, QUIET);
     let [near, far] = [member(1), contact(2, id(&[0x01]))];

@@ -31,7 +31,7 @@ fn expect_over(rule: &str, expected: bool, lookup: &Lookup) {
 
 /// A lookup starts with 4 candidates and room for 2 queries. Queries are then answered, time out or become slow.
 #[test]
-fn part_c_lookup_asks_the_nearest_first_and_keeps_alpha_under_way() {
+fn part_c_lookup_keeps_alpha_queries_to_the_closest_in_flight() {
     let k = 5;
     let alpha = 2;
     let mut lookup = Lookup::new(Id::default(), k, alpha, vec![near(40), near(10), near(30), near(20)]);
@@ -103,7 +103,7 @@ fn contacts(lookup: &Lookup) -> Vec<Contact> {
 /// A lookup starts with the candidates 10, 20, …, 80, and receives alpha replies in a row that make no progress,
 /// because they contain no node that is closer than all known ones.
 #[test]
-fn part_c_lookup_asks_the_rest_at_once_after_a_round_in_vain() {
+fn part_c_lookup_queries_all_k_closest_when_it_makes_no_progress() {
     let k = 8;
     let alpha = 2;
     let known = (1..=8).map(|distance| near(distance * 10)).collect();
@@ -464,7 +464,7 @@ fn part_c_lookup_finds_the_k_nearest_of_a_thousand_nodes() {
 
 /// A third of 1,000 nodes are dead but still in the routing tables, and 167 live nodes each look up a key.
 #[test]
-fn part_c_lookup_finds_its_way_past_dead_nodes() {
+fn part_c_lookup_finds_the_closest_live_nodes_despite_dead_ones() {
     let k = 8;
     let all = random_contacts(1_000);
     let tables = tables(&all, k);
@@ -498,7 +498,7 @@ fn part_c_lookup_finds_its_way_past_dead_nodes() {
 
 /// A node with k = 3 and no bootstrap nodes receives `FindNode` requests.
 #[test]
-fn part_c_node_names_its_contacts_but_not_the_asker() {
+fn part_c_find_node_returns_k_closest_without_the_requester() {
     let (mut solo, _) = peer(&[], settings());
     let known = [near(10), near(20), near(30), near(40)];
     for contact in known.iter() {

@@ -69,7 +69,7 @@ fn far_contact() -> Contact {
 
 /// A node with the id 0 has just received the `Pong` of its bootstrap node, and continues to join.
 #[test]
-fn part_d_joining_node_looks_for_itself() {
+fn part_d_joining_node_looks_up_its_own_id() {
     let (mut solo, sent) = joining();
     expect_labeled(
         "a joining node looks up its own id",
@@ -114,7 +114,7 @@ fn part_d_joining_node_looks_for_itself() {
 
 /// The bootstrap node never replies, while 20 timers of the joining node fire.
 #[test]
-fn part_d_joining_node_asks_until_a_seed_answers() {
+fn part_d_joining_node_pings_until_its_bootstrap_node_replies() {
     let (mut solo, _) = peer(&[1], settings());
 
     let mut pings = 0;
@@ -139,7 +139,7 @@ fn joined() -> (Solo<Node>, Vec<Message>) {
 
 /// A joining node has completed the lookup of its own id. Each case puts its closest neighbor in another bucket.
 #[test]
-fn part_d_joining_node_looks_into_each_farther_bucket() {
+fn part_d_joining_node_refreshes_each_farther_bucket() {
     // The only neighbor is the bootstrap node. Its id 0x0f… has 4 leading zeros, so it is in bucket 4.
     let (_, sent) = joined();
     let mut shared: Vec<usize> =
@@ -228,7 +228,7 @@ fn check_that_a_full_bucket_is_refreshed() {
 /// A node has joined through node 1, its only contact. Nothing else happens, so only its `Refresh` timers
 /// cause further lookups.
 #[test]
-fn part_d_quiet_bucket_is_refreshed_after_an_hour() {
+fn part_d_idle_bucket_is_refreshed_after_an_hour() {
     // Joining ends with lookups in the farther buckets. Node 1 completes them by replying with no contacts.
     // `looked_for` collects the targets of all these lookups and of the later ones.
     let (mut solo, sent) = joined();
@@ -321,7 +321,7 @@ fn well_informed(sim: &Sim<Node>, nodes: u32) -> usize {
 
 /// 200 nodes join one after another, and each routing table is then compared with the whole network.
 #[test]
-fn part_d_each_of_200_nodes_gets_to_know_its_neighbours() {
+fn part_d_joined_nodes_know_their_closest_neighbors() {
     for seed in 0..5 {
         let (sim, _) = settled_network(200, seed, network::sparse());
 
@@ -340,7 +340,7 @@ fn part_d_each_of_200_nodes_gets_to_know_its_neighbours() {
 
 /// Half of 200 nodes crash for good, and the survivors have one refresh interval to repair their tables.
 #[test]
-fn part_d_network_forgets_the_dead() {
+fn part_d_routing_tables_recover_after_half_the_nodes_crash() {
     let random_seed = 1;
     let (mut sim, _) = settled_network(200, random_seed, network::sparse());
 
@@ -360,7 +360,7 @@ fn part_d_network_forgets_the_dead() {
 
 /// One of 60 nodes is cut off until all its contacts are stale, and then has one refresh interval to reconnect.
 #[test]
-fn part_d_node_returns_after_a_long_isolation() {
+fn part_d_node_reconnects_after_a_long_isolation() {
     let random_seed = 2;
     let (mut sim, _) = settled_network(60, random_seed, network::sparse());
 
@@ -388,7 +388,7 @@ fn part_d_node_returns_after_a_long_isolation() {
 }
 
 #[test]
-fn part_d_first_node_is_a_network_by_itself() {
+fn part_d_node_without_bootstrap_nodes_sends_nothing() {
     let (solo, sent) = peer(&[], settings());
     expect_labeled("the first node sends nothing on startup", "messages sent", 0, sent.len());
     expect_labeled("the first node starts no timer", "running timers", 0, solo.timers().count());

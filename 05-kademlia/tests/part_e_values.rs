@@ -5,7 +5,7 @@ mod network;
 use kademlia::bucket::Bucket;
 use kademlia::lookup::Standing;
 use kademlia::message::Timer;
-use kademlia::rules::situation;
+use kademlia::rules::coverage_goal;
 use kademlia::setup::Roles;
 use kademlia::values::{Kept, MOST, Values};
 use kademlia::{Address, Contact, Id, Message, Node, Settings, Value};
@@ -94,7 +94,7 @@ fn republish_delay(solo: &Solo<Node>, key: Id) -> Option<Duration> {
 
 /// Several values are stored under one key. The one that expires last counts as the one published last.
 #[test]
-fn part_e_value_that_was_published_last_wins() {
+fn part_e_store_keeps_the_value_that_expires_later() {
     let key = Id::of("key");
     let end = Time::ZERO + HOUR;
     let mut values = Values::default();
@@ -181,7 +181,7 @@ fn check_every_pair_of_values() {
 
 /// One node answers `Store` and `FindValue`: first for values that are 0, false or empty, then for ordinary ones.
 #[test]
-fn part_e_node_keeps_values_that_look_like_nothing() {
+fn part_e_node_durably_stores_even_zero_false_and_empty_values() {
     for value in [Value::Int(0), Value::Bool(false), Value::from(""), Value::Bytes(vec![]), Value::Float(0)] {
         let (mut solo, _) = peer(&[], settings());
         let me = id(&[1]);
@@ -705,7 +705,7 @@ fn part_e_update_replaces_the_old_value() {
 
 /// One value is stored in a network without faults, and the `Store` messages of the next 10 hours are counted.
 #[test]
-fn part_e_one_holder_replicates_for_all() {
+fn part_e_only_one_replica_republishes_a_value_each_hour() {
     let random_seed = 4;
     let (mut sim, client) = settled_network(NODES, random_seed, sparse());
     put(&mut sim, client, NodeId(50), Id::of("key"), Value::from("value"));
@@ -762,7 +762,7 @@ fn part_e_one_holder_replicates_for_all() {
 /// Most replicas of a value crash, four times in a row. That takes 8 hours, so the publisher does not yet renew
 /// the value, and only republishing by the surviving replicas can restore it.
 #[test]
-fn part_e_value_survives_its_holders() {
+fn part_e_republishing_restores_replicas_after_crashes() {
     let random_seed = 5;
     let (mut sim, client) = settled_network(NODES, random_seed, sparse());
     let key = Id::of("key");
@@ -840,7 +840,7 @@ fn part_e_value_survives_its_holders() {
 /// Follows three values with a TTL of 24 hours through 26 hours. The publisher of `orphan` crashes at once, that
 /// of `kept` keeps running, and that of `popular` overwrites its value.
 #[test]
-fn part_e_value_ends_a_day_after_it_was_published() {
+fn part_e_only_the_original_publisher_renews_a_values_ttl() {
     let random_seed = 6;
     let (mut sim, client) = settled_network(NODES, random_seed, sparse());
     let orphan = Id::of("orphan");
@@ -899,7 +899,7 @@ fn part_e_value_ends_a_day_after_it_was_published() {
 /// A node with the id 0 and k = 3 stores a value under the key 0x0001…, and new nodes ping it one after another.
 /// The key starts with a zero byte, so the first byte of an id is also the first byte of its distance to the key.
 #[test]
-fn part_e_new_neighbour_of_a_key_gets_its_value() {
+fn part_e_new_contact_close_to_a_key_receives_its_value() {
     let (mut solo, _) = peer(&[], settings());
     let key = id(&[0, 1]);
     introduce(&mut solo, contact(1, id(&[0x10])));
@@ -1034,7 +1034,7 @@ fn part_e_finds_every_living_value_after_any_storm() {
             "a lookup discovers nodes beyond the first hop",
             "a node crashes",
         ])
-        .reaching_often(min_old_copies, &[situation::OLD_COPY])
+        .reaching_often(min_old_copies, &[coverage_goal::OLD_COPY])
         .firing(&["crash", "disk_wiped", "partition", "isolate", "drop", "duplicate", "pause", "clock"])
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }

@@ -60,7 +60,7 @@ fn datagram(kind: u8, body: &Pack) -> Vec<u8> {
 
 /// Each datagram that two Python nodes have exchanged is decoded, and encoded again.
 #[test]
-fn part_f_each_recorded_datagram_is_read_and_written_again() {
+fn part_f_recorded_datagrams_round_trip_byte_for_byte() {
     let mut read_again = 0;
     // Skip the datagrams of the `stun` RPC, which asks a peer for the sender's own address. This
     // implementation never sends that request, so it cannot decode the reply.
@@ -115,7 +115,7 @@ fn part_f_each_recorded_datagram_is_read_and_written_again() {
 /// Recorded datagrams are decoded, and their fields are compared with what the Python nodes sent. In the
 /// recording, node bb…bb sends requests to node aa…aa, which later also knows node cc…cc at port 46003.
 #[test]
-fn part_f_requests_and_answers_are_what_they_were() {
+fn part_f_recorded_datagrams_decode_to_the_right_contents() {
     let rpc = repeated_id(9);
     let me = repeated_id(0xbb);
     let key = Id::of("key");
@@ -197,7 +197,7 @@ fn expect_read_back(written: &Message, expected: &Message) {
 
 /// Messages with extreme ids, values and numbers of contacts are written and then read again.
 #[test]
-fn part_f_written_messages_are_read_back() {
+fn part_f_messages_survive_encoding_and_decoding() {
     // The ids are the smallest (all zeros), the largest (`Id::CLIENT`, all ones) and an ordinary one.
     let rpc = repeated_id(5);
     let ids = [Id::default(), Id::CLIENT, Id::of("key")];
@@ -242,7 +242,7 @@ fn part_f_written_messages_are_read_back() {
 /// A Python node sends the request `stun`, which asks for the sender's own address as the receiver sees it.
 /// Provided code handles it: `read` returns `Datagram::Stun`, and `stunned` encodes the reply.
 #[test]
-fn part_f_own_address_is_told_to_who_asks() {
+fn part_f_stun_request_is_answered_with_the_requesters_address() {
     let datagram = |name: &str| {
         recorded().find(|(recorded, _)| *recorded == name).expect("the datagram should be recorded").1
     };
@@ -413,7 +413,7 @@ fn part_f_malformed_datagrams_are_refused() {
 
 /// A reply contains invalid contacts among valid ones.
 #[test]
-fn part_f_bad_contact_does_not_spoil_the_good_ones() {
+fn part_f_invalid_contacts_in_a_reply_are_skipped() {
     // Encodes the contact `[id, ip, port]`, whose id consists of `id_bytes` times the byte 7.
     let node = |id_bytes: usize, ip: &str, port: u16| {
         let mut entry = vec![ARRAY_OF_3, BIN_8, id_bytes as u8];

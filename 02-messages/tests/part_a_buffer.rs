@@ -75,6 +75,7 @@ fn part_a_provided_buffer_satisfies_the_buffer_properties() {
 /// An empty buffer returns null, and can still return messages afterward.
 #[test]
 fn part_a_an_empty_buffer_returns_null() {
+    // A3 bounds the nulls only while a message is waiting. An empty buffer returns null any number of times.
     let rule = "(A3) recv returns null if no message is waiting, and messages may still arrive later";
     let mut fifo = Fifo::new();
     expect_recv(rule, &mut fifo, P, &[None, None, None]);

@@ -1,4 +1,10 @@
 //! Part B: a reliable FIFO link over a network that loses, duplicates and reorders packets.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
+//!
+//! The fault `one_way` drops the messages in one direction. `filter` drops messages of one type. `replay`
+//! delivers old messages again. `late` delivers the messages that a fault has blocked once that fault ends.
 
 mod assertions;
 
@@ -533,8 +539,11 @@ fn part_b_carries_100_000_messages() {
     let test_case = TestCase { setup, storm, length: Duration::from_secs(3_600) };
     let coverage_goals = [
         coverage_goal::WRAPPED,
+        // A segment arrives out of order.
         coverage_goal::EARLY,
+        // A duplicate segment arrives.
         coverage_goal::AGAIN,
+        // The sender retransmits a segment.
         coverage_goal::RESENT,
         coverage_goal::JOINED,
     ];
@@ -562,8 +571,9 @@ fn part_b_is_patient_and_then_silent() {
         let before = sim.tally().messages().count;
         sim.run_for(Duration::from_secs(9));
         let during_outage = sim.tally().messages().count - before;
-        // Timeouts of 25, 50, 100, 200 and then 400 ms give 26 retransmissions of 4 segments in 9 s. Up to 8
-        // more messages stem from the traffic before the outage.
+        // The timeout of `Roles::default` starts at 25 ms and doubles up to 400 ms, which gives 25
+        // retransmissions of 4 segments in 9 s. The limit allows one more, and 8 messages for the window that
+        // is in flight when the outage begins.
         if during_outage > 26 * 4 + 8 {
             let expected = "at most 112 messages in 9 seconds, with timeouts of up to 400 ms";
             let rule = "the timeout doubles while no acknowledgment arrives";
@@ -589,11 +599,16 @@ fn part_b_carries_everything_through_any_storm() {
         .seeds(4_000)
         .reaching(&[
             coverage_goal::WRAPPED,
+            // A segment arrives out of order.
             coverage_goal::EARLY,
+            // A duplicate segment arrives.
             coverage_goal::AGAIN,
+            // The sender retransmits a segment.
             coverage_goal::RESENT,
+            // The window is full.
             coverage_goal::FULL,
             coverage_goal::JOINED,
+            // An acknowledgment arrives after a newer one.
             coverage_goal::OLD_ACK,
         ])
         .firing(&["drop", "duplicate", "reorder", "partition", "one_way", "filter", "replay", "late"])

@@ -1,5 +1,11 @@
 //! Part C: logical clocks. Unit tests come first, followed by whole runs that compare the clocks with the
 //! definition of happened-before.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
+//!
+//! The fault `replay` delivers old messages again. `late` delivers the messages that a fault has blocked once
+//! that fault ends. `clock` shifts a node's physical clock and changes the speed of its timers.
 
 mod assertions;
 
@@ -198,7 +204,8 @@ fn part_c_clocks_agree_with_what_happened_before_in_any_weather() {
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }
 
-/// C1 to C3 hold in every schedule of 3 processes with one action each, with arbitrary delay and loss.
+/// C1 to C3 hold in every schedule of 3 processes with one action each, with arbitrary delay and loss. An
+/// action is an internal event or a send.
 #[test]
 fn part_c_clock_conditions_hold_in_every_schedule() {
     let roles = Roles::small();

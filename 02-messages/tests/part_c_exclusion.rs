@@ -1,5 +1,14 @@
 //! Part C: mutual exclusion. The first tests drive a single process. The later ones run whole clusters, with
 //! FIFO channels, without them, and with the `InOrder` layer.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
+//!
+//! The fault `replay` delivers old messages again. `late` delivers the messages that a fault has blocked once
+//! that fault ends. `clock` shifts a node's physical clock and changes the speed of its timers.
+//!
+//! `with_premise` and `assuming_reliable_fifo_links` only restrict how a failing run is shrunk, so that the
+//! shorter run still meets the test's assumptions about the network.
 
 mod assertions;
 
@@ -129,7 +138,8 @@ fn part_c_mutex_request_is_acknowledged_with_a_later_timestamp() {
 /// lower process ID is not later.
 #[test]
 fn part_c_mutex_grant_needs_a_later_message_from_every_process() {
-    // A process advances its clock once to receive a request, and once more to acknowledge it.
+    // An acknowledgment is typically 2 ticks later than its request: one to receive, and one to send. Rule 5
+    // accepts any later timestamp, so other tests use other distances.
     let ack_ticks = 2;
 
     // Only one of the other processes answers.
@@ -402,7 +412,7 @@ fn part_c_without_order_two_processes_hold_the_resource_at_once() {
 }
 
 /// Runs mutual exclusion over the `InOrder` layer, which restores FIFO order, with random faults that delay,
-/// duplicate and reorder messages but lose none.
+/// duplicate and reorder messages but lose none. The messages that a partition blocks arrive after it heals.
 #[test]
 fn part_c_channels_put_in_order_bear_any_weather_that_loses_nothing() {
     Campaign::new(this_test!())

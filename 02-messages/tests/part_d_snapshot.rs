@@ -1,5 +1,14 @@
 //! Part D: snapshots. The first tests drive the single process `p2`, and the later ones run whole
 //! computations.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
+//!
+//! The fault `replay` delivers old messages again. `late` delivers the messages that a fault has blocked once
+//! that fault ends. `clock` shifts a node's physical clock and changes the speed of its timers.
+//!
+//! `with_premise` and `assuming_reliable_fifo_links` only restrict how a failing run is shrunk, so that the
+//! shorter run still meets the test's assumptions about the network.
 
 mod assertions;
 
@@ -40,6 +49,7 @@ const INITIAL_BALANCE: u64 = 100;
 /// Starts the branch `p2`, which makes no transfers and initiates `snapshots` snapshots.
 fn p2_with_snapshots(snapshots: u32) -> (Solo<Node<Bank>>, Vec<Sent<Message<Bank>>>) {
     let pace = Pace { turn: Duration::from_millis(5), snapshot: Duration::from_millis(5) };
+    // The last 2 arguments of `Bank::new` are the number of transfers and the maximum amount of one.
     Solo::start(P2, move || {
         Node::new(Bank::new(INITIAL_BALANCE, 0, 1), vec![P1, P3], Plan::Times(snapshots), pace)
     })
@@ -247,6 +257,7 @@ fn part_d_snapshot_completes_when_all_local_snapshots_arrive() {
     let (mut solo, _) = p2_with_snapshots(1);
     solo.fire_next_timer().expect("the snapshot timer should be set");
     solo.take_outputs();
+    // p2 does not inspect the parts that it receives, so these reuse the channels of its own part.
     let part_of_p1 = part(LocalSnapshot { balance: 40, from_p1: &[], from_p3: &[] });
     let part_of_p3 = part(LocalSnapshot { balance: 60, from_p1: &[], from_p3: &[] });
     let report = |part| Message::Report { snapshot: SNAPSHOT_OF_P2, part };
@@ -305,6 +316,7 @@ fn part_d_snapshots_add_up_in_any_weather_that_keeps_order() {
 
 /// Returns a workload in which transfers are often in flight during a snapshot.
 fn busy() -> BankRoles {
+    // `turn` is the maximum interval between two transfers, and `pause` that between two snapshots.
     let turn = Micros(3_000);
     let pause = Micros(20_000);
     BankRoles { transfers: 30, snapshots: 3, turn, pause, ..BankRoles::default() }
@@ -366,7 +378,7 @@ fn part_d_without_order_money_is_counted_twice_or_not_at_all() {
 }
 
 /// Runs the bank over the `InOrder` layer, which restores FIFO order, with random faults that delay,
-/// duplicate and reorder messages but lose none.
+/// duplicate and reorder messages but lose none. The messages that a partition blocks arrive after it heals.
 #[test]
 fn part_d_snapshots_add_up_on_channels_put_in_order_in_any_weather_that_loses_nothing() {
     Campaign::new(this_test!())
@@ -441,6 +453,7 @@ fn part_d_termination_needs_no_work_in_processes_or_channels() {
 }
 
 /// In 2,000 storms, termination is always announced eventually, and never while work remains or is in flight.
+/// In the `Diffusing` computation, each process performs work and passes some of it on.
 #[test]
 fn part_d_claims_termination_in_the_end_and_never_falsely() {
     Campaign::new(this_test!())
@@ -473,7 +486,8 @@ fn part_d_bank_snapshots_are_consistent_in_every_schedule() {
     explore(&BankRoles { transfers: 2, initiators: 1, ..BankRoles::small() });
 }
 
-/// Termination is never announced falsely in any schedule of 2 processes on FIFO channels.
+/// Termination is never announced falsely in any schedule of 2 processes on FIFO channels, with 4 units of
+/// work and at most 2 snapshots.
 #[test]
 fn part_d_termination_is_never_announced_falsely_in_any_schedule() {
     explore(&DiffusingRoles::small());

@@ -1,4 +1,12 @@
 //! Part E, second half: Ben-Or's randomized consensus.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
+//!
+//! The fault `replay` delivers old messages again. `late` delivers the messages that a fault has blocked once
+//! that fault ends. `crash_amid` crashes a node partway through a handler.
+//!
+//! The storms lose no messages: those that a partition blocks arrive after it heals.
 
 mod assertions;
 mod two_sided;

@@ -1,4 +1,12 @@
 //! Part E, first half: two-phase commit.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
+//!
+//! The fault `filter` drops messages of one type. `deaf` drops messages as they arrive at one node. `replay`
+//! delivers old messages again. `crash_amid` crashes a node partway through a handler. `disk_torn` is a crash
+//! that keeps only a part of the unsynced writes. `disk_full` stops a node at its next write and restarts it
+//! later.
 
 mod assertions;
 
@@ -617,7 +625,8 @@ fn part_e_participant_yes_vote_survives_a_crash() {
     expect_decisions("a participant outputs its decision once per start", &mut solo, &[]);
 }
 
-/// AC4: without failures, 1 to 7 participants commit within 3 message delays, using 4 messages each, for 100 seeds.
+/// AC4: without failures, 1, 2, 3 or 7 participants commit within 3 message delays, using 4 messages each,
+/// for 100 seeds.
 #[test]
 fn part_e_commits_with_four_messages_a_participant() {
     for count in [1, 2, 3, 7] {
@@ -654,7 +663,9 @@ fn part_e_keeps_its_conditions_through_crashes() {
         .seeds(4_000)
         .reaching(&[
             coverage_goal::COMMITTED,
+            // All participants have voted Yes, but the coordinator aborts.
             coverage_goal::YES_IN_VAIN,
+            // A participant aborts before it has voted.
             coverage_goal::ABORTED_ALONE,
             coverage_goal::RESTART_IN_DOUBT,
             coverage_goal::PRESUMED_ABORT,
@@ -673,7 +684,8 @@ fn part_e_keeps_its_conditions_through_crashes() {
         .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety(trial));
 }
 
-/// AC5: after each of 4,000 storms, all nodes recover and decide within a time limit.
+/// AC5: after each of 4,000 storms, all nodes recover and decide within a time limit. It is 3 times the sum
+/// of the 3 timeouts, plus 100 ms.
 #[test]
 fn part_e_all_decide_once_all_have_recovered() {
     Campaign::new(this_test!())
@@ -785,7 +797,8 @@ fn part_e_two_phase_commit_has_runs_that_block() {
 fn part_e_waits_for_the_coordinator_to_return() {
     let roles = Roles::voting(&[Vote::Yes; 3]);
     let participants_and_coordinator = 4;
-    // By this time, all votes have been sent. The coordinator then stays down for a minute.
+    // By this time, all votes have been sent, and the coordinator's retransmission timeout of 40 ms has not
+    // yet expired. The coordinator then stays down for a minute.
     let crash_at = ms(39);
     let downtime = Duration::from_secs(60);
 
@@ -816,7 +829,8 @@ fn part_e_waits_for_the_coordinator_to_return() {
                 ));
             }
 
-            // The coordinator restarts shortly after, and then every node outputs its decision.
+            // The coordinator restarts shortly after, and then every node outputs its decision. The
+            // coordinator may have output it before the crash too.
             sim.must_reach(PROGRESS, ms(300), |sim| {
                 has_decided(sim, expected) >= participants_and_coordinator
             });

@@ -145,7 +145,8 @@ fn part_b_entry_of_an_earlier_term_is_not_committed_by_counting() {
     leader.receive(NodeId(2), Ack { term: 3, round: 0, index: 3 }.into());
     expect_commit("committing an entry of the current term also commits all earlier entries", 3, &leader);
 
-    // This leader has committed and compacted entries 1 to 3 as a follower, and inherits entries 4 and 5.
+    // As a follower, this leader has committed entries 1 to 3, and has discarded 1 and 2 from its log. It
+    // inherits the uncommitted entries 4 and 5.
     let mut leader = member_with(Voters(3), Pace { keep: 1, ..Pace::default() });
     leader.receive(NodeId(2), Append { term: 1, prev: START, entries: &[1, 1, 1, 1, 1], commit: 3 }.into());
     elect(&mut leader, Voters(3), Term(2));

@@ -3,6 +3,14 @@
 //! The member under test is node 0, and the test plays the other members. `at(2, 3)` is the position in term
 //! 2 at index 3, which the handout writes as `2.3`. As in the handout's figures, a list of entries such as
 //! `[1, 1, 2]` gives the term of each entry.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them. `reaching_often(n, …)` asks for
+//! each goal `n` times, summed over all seeds.
+//!
+//! The fault `clock` shifts a node's physical clock and changes the speed of its timers.
+//!
+//! `roles.swarm()` lists the kinds of faults that a storm may inject.
 
 mod harness;
 
@@ -109,7 +117,9 @@ fn part_b_follower_appends_entries_after_the_consistency_check() {
     let rule = "compacted entries count as matching";
     let sent = member.receive(NodeId(1), Append { term: 1, prev: at(1, 1), entries: &[1], commit: 4 }.into());
     let holds = matches!(appended(&sent), Some(Appended::Matches(2..=4)));
-    expect_that(rule, "Matches(2), for a message that ends at index 2", holds, appended(&sent));
+    let expected =
+        "Matches(2) to Matches(4), for a message that ends at index 2 when 4 entries are committed";
+    expect_that(rule, expected, holds, appended(&sent));
 
     let sent = member
         .receive(NodeId(1), Append { term: 1, prev: at(1, 1), entries: &[1, 1, 1, 1], commit: 4 }.into());
@@ -604,7 +614,7 @@ fn part_b_cluster_is_led_again_soon() {
 /// clients' commands, and `volatile` disables `save_vote`.
 #[test]
 fn part_b_logs_become_equal_whatever_the_network_does() {
-    // The runs must include rival candidates, overwritten entries, long but outdated logs, and Figure 8.
+    // The coverage goals are rival candidates, overwritten entries, long but outdated logs, and Figure 8.
     let campaign = Campaign::new(this_test!())
         .seeds(500)
         .reaching(&[coverage_goal::RIVALS])

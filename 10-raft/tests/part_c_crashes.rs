@@ -4,9 +4,20 @@
 //! 2 at index 3, which the handout writes as `2.3`. As in the handout's figures, a list of entries such as
 //! `[1, 1, 2]` gives the term of each entry.
 //!
-//! With `keep: 1`, a member compacts all but one of its committed entries. The leader from
-//! `leader_with_a_write` then has a snapshot up to index 2, followed by the committed entry 3. `part` is the
-//! size of a snapshot's chunks, in bytes.
+//! With `keep: 1`, a member takes a snapshot up to its commit index whenever its log has 2 committed entries,
+//! and keeps only the last of them in the log. The leader from `leader_with_a_write` commits entries 1 to 3
+//! one at a time. It has begun to send its snapshot up to index 2 to node 2 before it commits entry 3, so
+//! node 2 receives that snapshot and then entry 3. `part` is the size of a snapshot's chunks, in bytes.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them. `reaching_often(n, …)` asks for
+//! each goal `n` times, summed over all seeds.
+//!
+//! The fault `crash_amid` crashes a node partway through a handler. `disk_torn` is a crash that keeps only a
+//! part of the unsynced writes.
+//!
+//! `roles.swarm()` lists the kinds of faults that a storm may inject. `Roles::draw` chooses a random cluster
+//! and workload, in which `spares` is the number of nodes that can join later.
 
 mod harness;
 
@@ -367,7 +378,8 @@ fn check_snapshot_brings_its_configuration() {
 fn part_c_snapshot_replaces_a_conflicting_log() {
     let mut leader = leader_with_a_write(Pace { keep: 1, part: 1_000, ..Pace::default() });
     let mut member = member(Voters(3));
-    // These entries come from a partitioned leader, and no other member has them.
+    // No other member has these entries. A real cluster has no leader in term 0, but the test needs a term
+    // below the leader's term 1.
     member.receive(NodeId(1), Append { term: 0, prev: START, entries: &[0, 0, 0, 0, 0], commit: 0 }.into());
 
     catch_up(&mut leader, &mut member);
@@ -386,7 +398,8 @@ fn part_c_snapshot_replaces_a_conflicting_log() {
 /// progress (7) and persistence (11).
 #[test]
 fn part_c_members_crash_in_any_storm() {
-    // The runs must include these faults, and reach these coverage goals of `src/rules.rs`.
+    // The goal `INHERITED` is the commit of an entry of an earlier term, `TWICE` a command that is in the log
+    // twice, and `RESTARTED` a member that restarts with its log.
     let campaign = Campaign::new(this_test!())
         .seeds(1_000)
         .reaching(&[coverage_goal::INHERITED, coverage_goal::TWICE, coverage_goal::RESTARTED])
@@ -396,6 +409,7 @@ fn part_c_members_crash_in_any_storm() {
                 coverage_goal::REPLACED,
                 coverage_goal::LONGER,
                 coverage_goal::FIGURE_8,
+                // A snapshot conflicts with the follower's log.
                 coverage_goal::ELSEWHERE,
             ],
         )

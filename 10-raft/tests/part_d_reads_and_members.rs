@@ -3,6 +3,14 @@
 //! The member under test is node 0, and the test plays the other members. `at(2, 3)` is the position in term
 //! 2 at index 3, which the handout writes as `2.3`. `leader` returns the leader of term 1 among the nodes 0
 //! to 2, whose no-op entry at index 1 is committed.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them. `reaching_often(n, …)` asks for
+//! each goal `n` times, summed over all seeds.
+//!
+//! The fault `one_way` drops the messages in one direction. `replay` delivers old messages again. `clock`
+//! shifts a node's physical clock and changes the speed of its timers. `crash_amid` crashes a node partway
+//! through a handler.
 
 mod harness;
 
@@ -174,7 +182,8 @@ fn part_d_new_leader_serves_no_read_until_its_no_op_commits() {
     for mode in [Reading::Index, Reading::Lease] {
         let (mut leader, _) = elected(Voters(3), reading(mode));
         let started = round(&ask(&mut leader, Tag(1), get("color")));
-        // The follower acknowledges the round, but does not have the no-op entry.
+        // The follower acknowledges the round, but does not have the no-op entry. No message of the leader
+        // has had index 9 as its `prev`, so the rejection is stale and only its round counts.
         let result = Appended::Conflicts { prev: 9, hint: START };
         let mut sent = leader.receive(NodeId(1), Message::Appended { term: 1, round: started, result });
         sent.extend(ask(&mut leader, Tag(2), get("color")));
@@ -294,7 +303,8 @@ fn part_d_leadership_transfer_ends_the_lease() {
         &sent,
     );
 
-    // The target never starts its election, so the leader aborts the transfer.
+    // The target never starts its election, so the leader aborts the transfer after an election timeout of
+    // 150 ms. 8 heartbeats take 240 ms.
     for _ in 0..8 {
         let (_, beat) = leader.fire_next_timer().expect("a leader has a heartbeat timer");
         leader.receive(NodeId(2), Ack { term: 1, round: round(&beat), index: 1 }.into());
@@ -605,13 +615,18 @@ fn part_d_removed_leader_steps_down_once_the_change_commits() {
 /// is lost (3).
 #[test]
 fn part_d_members_and_leaders_change_in_any_storm() {
-    // The runs must often reach each of these coverage goals, which `src/rules.rs` describes.
+    // The goal `MEMBERS` is a committed membership change, and `ABSENT` a request to promote a node that is
+    // down. `src/rules.rs` describes all goals.
     let reached =
         [coverage_goal::MEMBERS, coverage_goal::TRANSFER, coverage_goal::SNAPSHOT, coverage_goal::ABSENT];
     let combined = [
+        // A leader is elected with an uncommitted configuration.
         coverage_goal::CHANGE_INHERITED,
+        // A configuration entry is overwritten.
         coverage_goal::CHANGE_UNDONE,
+        // A snapshot has a configuration that the follower lacks.
         coverage_goal::CHANGE_IN_SNAPSHOT,
+        // A leader is elected with a configuration from its snapshot.
         coverage_goal::CHANGE_COMPACTED,
     ];
     let campaign =
@@ -624,7 +639,8 @@ fn part_d_members_and_leaders_change_in_any_storm() {
 /// that every request is answered once the faults stop (invariant 7).
 #[test]
 fn part_d_every_request_is_answered_after_any_storm() {
-    // The runs must include these faults, and reach these coverage goals of `src/rules.rs`.
+    // The goal `INHERITED` is the commit of an entry of an earlier term, `TWICE` a command that is in the log
+    // twice, and `RESTARTED` a member that restarts with its log. `MEMBERS` is a committed membership change.
     let campaign = Campaign::new(this_test!())
         .seeds(750)
         .reaching(&[

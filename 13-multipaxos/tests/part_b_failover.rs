@@ -3,7 +3,9 @@
 //! `run` checks the specification's invariants 1 to 9 in every run. `must_answer_all(n)` waits until each
 //! client has `n` more responses (invariant 10), and `must_converge` until every running server has applied
 //! what any of them has (invariant 11). `Roles::from_seed` chooses 3 to 5 servers and 1 to 3 clients.
-//! `reaching` and `firing` name the coverage goals and faults that some run must include.
+//! `reaching` and `firing` name the coverage goals and faults that must occur in some run of the reference
+//! solution. Your design passes without them. `reaching_often(n, …)` asks for each goal `n` times, summed
+//! over all seeds.
 
 use multipaxos::design::Node;
 use multipaxos::harness::{run, run_with};

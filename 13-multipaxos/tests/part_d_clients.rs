@@ -3,10 +3,14 @@
 //! `run` checks the specification's invariants 1 to 9 in every run. `must_answer_all(n)` waits until each
 //! client has `n` more responses (invariant 10), and `must_converge` until every running server has applied
 //! what any of them has (invariant 11). `Roles::from_seed` chooses 3 to 5 servers and 1 to 3 clients.
-//! `reaching` and `firing` name the coverage goals and faults that some run must include.
+//! `reaching` and `firing` name the coverage goals and faults that must occur in some run of the reference
+//! solution. Your design passes without them.
 //!
 //! An `Append` that is executed twice and a stale read both violate linearizability (invariant 7). In a
 //! `Fault::OneWay`, an empty list stands for all nodes.
+//!
+//! `cluster.block` begins a fault like `cluster.sim.begin`, but in half of the cases the blocked messages are
+//! delivered when the fault ends.
 
 use multipaxos::design::Node;
 use multipaxos::harness::{Harness, run};

@@ -2,8 +2,9 @@
 //!
 //! `run` checks the specification's invariants 1 to 9 in every run. `must_answer_all(n)` waits until each
 //! client has `n` more responses (invariant 10), and `must_converge` until every running server has applied
-//! what any of them has (invariant 11). `reaching` and `firing` name the coverage goals and faults that some
-//! run must include. In a `Fault::OneWay`, an empty list stands for all nodes.
+//! what any of them has (invariant 11). `reaching` and `firing` name the coverage goals and faults that must
+//! occur in some run of the reference solution. Your design passes without them. In a `Fault::OneWay`, an
+//! empty list stands for all nodes.
 
 use multipaxos::Slot;
 use multipaxos::design::Node;

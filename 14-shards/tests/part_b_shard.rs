@@ -148,7 +148,8 @@ fn part_b_resolve_applies_the_decision_to_its_own_locks() {
         }
     }
 
-    // The writes of 20 change no value, an older transaction holds a lock too, and 17 has no locks.
+    // 20 writes the value that x already has, deletes the deleted y, and creates z with an empty value. The
+    // older transaction 19 holds a lock too, and 17 has no locks.
     let mut shard =
         shard_with(&[("x", 8, Some("old")), ("x", 10, Some("new")), ("y", 10, None)], &[("a", 19)]);
     for (key, value) in [("x", Some("new".into())), ("y", None), ("z", Some("".into()))] {

@@ -517,7 +517,7 @@ fn part_c_transactions_on_hot_keys_all_commit() {
 /// all transactions finish once the faults stop (5).
 #[test]
 fn part_c_snapshot_isolation_holds_in_any_storm() {
-    // The runs must include a wound, a wound that comes too late, and an unknown outcome.
+    // The coverage goals are a wound, a wound that comes too late, and an unknown outcome.
     Campaign::new(this_test!())
         .seeds(400)
         .reaching(&[coverage_goal::WOUNDED, coverage_goal::LATE_WOUND, coverage_goal::UNKNOWN])

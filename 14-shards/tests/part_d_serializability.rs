@@ -364,7 +364,7 @@ fn part_d_timeout_during_validation_is_an_abort() {
 /// finish once the faults stop (5).
 #[test]
 fn part_d_history_is_strictly_serializable_in_any_storm() {
-    // The runs must include a validation that finds a write, and a wound.
+    // The coverage goals are a validation that finds a write, and a wound.
     Campaign::new(this_test!())
         .seeds(400)
         .reaching(&[coverage_goal::INVALID_READ, coverage_goal::WOUNDED])

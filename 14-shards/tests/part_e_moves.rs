@@ -260,6 +260,8 @@ fn part_e_commands_of_earlier_moves_change_nothing() {
             check_ignored("a delayed", 3, command);
             check_ignored("a delayed", 1, command);
         }
+        // A later epoch gets `StaleEpoch` too if the slot cannot execute the command: `Delete` needs the
+        // `Freeze` of its own move, and `Freeze` needs a shard that is being served.
         check_ignored("a premature", 5, &MoveCommand::Delete);
         if current.state != State::Serving {
             check_ignored("a premature", 5, &MoveCommand::Freeze);
@@ -309,6 +311,7 @@ fn part_e_mover_follows_joins_and_leaves() {
     await_balance(&mut store);
 
     for change in [Join(GroupId(3)), Leave(GroupId(3)), Join(GroupId(4)), Leave(GroupId(1))] {
+        // Let the mover become idle, so that it must notice the change by polling.
         store.run_for(POLL_INTERVAL / 2);
         store.case = format!("after {change:?}");
         store.administer(change);
@@ -350,6 +353,7 @@ fn part_e_mover_makes_only_the_planned_moves() {
     let mut planned = 0;
 
     for change in [Join(GroupId(3)), Leave(GroupId(1)), Leave(GroupId(3))] {
+        // Start counting between two polls, so that no query falls on either end of the 10 intervals.
         store.run_for(POLL_INTERVAL / 3);
         let already_sent = store.sent.len();
         store.run_for(POLL_INTERVAL * 10);
@@ -521,7 +525,7 @@ fn part_e_other_shards_keep_serving() {
 /// invariants, above all that at most one group serves a shard (1) and that no shard is lost (2).
 #[test]
 fn part_e_shards_move_in_any_storm() {
-    // The runs must include a lock that moves with its shard, and two movers that work on the same move.
+    // The coverage goals are a lock that moves with its shard, and two movers that work on the same move.
     Campaign::new(this_test!())
         .seeds(400)
         .reaching(&[coverage_goal::MOVED_LOCK, coverage_goal::RIVAL_MOVERS])

@@ -12,6 +12,10 @@
 //! `at_every_step` repeats a scenario with the task interrupted after 0, 1, 2, … messages. `check_history`
 //! checks invariant 4, and that the appends of exactly the committed transactions have taken effect, once
 //! each.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them. The goal `FENCED` is reached when a
+//! command gets `TooOld`.
 
 mod harness;
 
@@ -246,6 +250,8 @@ fn await_no_garbage(store: &mut Store) {
 
 /// Gives every shard more decisions to discard than one `Collect` may, and returns their total number.
 fn add_old_decisions(store: &mut Store) -> usize {
+    // Use up 10,000 timestamps, which the decisions need as their `start_ts`. `change_shards` passes a new
+    // timestamp, which is above all of them.
     store.administer(DirectoryCommand::Timestamps(10_000));
     store.change_shards(|shard, timestamp| {
         let first = timestamp - 2 * COLLECT_BATCH as u64 - 1;
@@ -270,7 +276,8 @@ fn part_f_collector_runs_round_after_round() {
     store.run_for(INTERVAL / 2);
     store.expect("one round repeats Collect until no decision is left", 0, count_decisions(&store));
 
-    // Two transactions leave an obsolete version in every shard.
+    // Two transactions leave an obsolete version in every shard. A round's safe point is the timestamp from
+    // the start of the previous round, so collecting takes up to 2 rounds. The test allows 4 intervals.
     for _ in 0..3 {
         store.commit(appending("c x y z"));
         store.commit(appending("c x y z"));
@@ -299,10 +306,12 @@ fn part_f_collector_runs_round_after_round() {
 /// writer must commit, and the reader must still find the version of `y` in its snapshot.
 #[test]
 fn part_f_collector_spares_recent_transactions() {
-    // In the first case, the transaction begins before the collector starts.
+    // In the first case, the transaction begins before the collector starts. The others cover its first 3
+    // intervals.
     for quarters in 0..14 {
         let mut store = Store::new(Isolation::Serializable);
         store.case = format!("the transaction begins {quarters} quarters of an interval after the collector");
+        // The commit is delayed by half an interval below, and must not time out.
         store.config.request_timeout = INTERVAL;
         store.commit(appending("x y"));
         if quarters > 0 {
@@ -357,7 +366,9 @@ fn part_f_no_shard_is_collected_until_all_are_fenced() {
         });
     }
 
-    // A round that needs several batches, or whose Collect is slow, must not disturb the count of the next one.
+    // A round that needs several batches, or whose Collect is slow, must not make the collector miscount the
+    // shards that have responded. If it did, a later round would send `Collect` while a `Fence` is delayed,
+    // or would never end.
     for late in ["c", "x", "y", "z"] {
         let mut store = Store::new(Isolation::Serializable);
         start_collector(&mut store);
@@ -444,7 +455,7 @@ fn part_f_discarded_decision_is_reported_as_unknown() {
 /// invariants.
 #[test]
 fn part_f_all_invariants_hold_in_any_storm() {
-    // The runs must include these faults, and reach these coverage goals of `src/rules.rs`.
+    // `src/rules.rs` describes these coverage goals.
     Campaign::new(this_test!())
         .seeds(400)
         .reaching(&[

@@ -1,4 +1,8 @@
 //! Part F: the whole store, with every group replicated by lab 10's Raft.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them. The goal `FENCED` is reached when a
+//! command gets `TooOld`.
 
 use shards::replicated::Raft;
 use shards::rules::coverage_goal;

@@ -2,6 +2,9 @@
 //!
 //! `write(C1, 'x', 1, 0..9)` is the handout's `w(x,1)` by the client c1. It is invoked at time 0, and ends at
 //! time 9. Likewise, `read(C2, 'x', 1, 5..7)` is c2's `r(x)=1`.
+//!
+//! `expect_well_formed` checks the limits that the opening comment of `src/examples.rs` states: at most 7
+//! operations, none pending, writes of distinct values other than 0, and no overlap within a session.
 
 mod orders;
 
@@ -258,6 +261,7 @@ fn part_a_search_matches_brute_force() {
     expect_same_as_brute_force(RandomHistories { seed: 4, count: 300 }, |_, _| false, "no pair at all");
     expect_same_as_brute_force(
         RandomHistories { seed: 5, count: 300 },
+        // `find_order` requires a relation in which a pending write precedes nothing.
         |first, second| first.end.is_some() && first.session > second.session,
         "the order in which higher sessions come first",
     );

@@ -3,6 +3,9 @@
 //! A message arrives only when a test delivers it. `exchange` is one round trip between a client and some
 //! replicas. `perform` invokes an operation, and exchanges messages with the given replicas until it
 //! completes. `lose` drops the messages in flight to and from a client.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
 
 mod schedules;
 mod shrinking;

@@ -3,6 +3,9 @@
 //! A message arrives only when a test delivers it. `exchange` is one round trip between a client and some
 //! replicas. `perform` invokes an operation, and exchanges messages with the given replicas until it
 //! completes. `lose` drops the messages in flight to and from a client.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
 
 mod schedules;
 mod shrinking;
@@ -125,8 +128,9 @@ fn part_c_read_is_never_followed_by_an_older_one() {
         run.deliver_requests(C2, &[R4, R5]);
         run.exchange(C2, &[R1, R2, R3]);
 
-        // The write-back has reached 2 replicas when the delayed replies arrive. If c2 returned their 8,
-        // which no majority has, c3 would read the older 7 after it.
+        // The write-back has reached 2 replicas when `repeat_replies` delivers the delayed replies, and a
+        // duplicate of every earlier one. If c2 returned the 8 of `late_replica`, which no majority has, c3
+        // would read the older 7 after it.
         run.exchange(C2, &[R1, R2]);
         run.repeat_replies(C2);
         run.complete(C2, &[R3, R2, R1]);
@@ -137,8 +141,9 @@ fn part_c_read_is_never_followed_by_an_older_one() {
     }
 }
 
-/// Five writes complete one after another, on changing majorities, while the writers' clocks are wrong. c4
-/// must always read the latest one, so a tag must come from the query phase and not from a clock.
+/// Five writes complete one after another, each on a majority, while the writers' clocks are wrong. c4 reads
+/// after every write, or only after the last. It must read the latest value, so a tag must come from the
+/// query phase and not from a clock.
 #[test]
 fn part_c_later_write_wins_despite_clock_skew() {
     for store in stores_with_replicas(2..=5) {

@@ -5,7 +5,14 @@
 //!
 //! `run.write(C1, first, 'x', 1)` is c1's `w(x,1)` at the replica `first`. Its update reaches another replica
 //! only through `run.deliver_update_of(1, other)`, which identifies the write by its value. After each write
-//! and delivery, a new session reads every key at that replica, so the history shows what is visible there.
+//! and delivery, a new session reads at that replica every key that has been written so far, so the history
+//! shows what is visible there.
+//!
+//! `reaching` and `firing` inject nothing. They name the coverage goals and the faults that must occur in
+//! some run of the reference solution. Your solution passes without them.
+//!
+//! `expect_well_formed` checks the limits that the opening comment of `src/examples.rs` states: at most 7
+//! operations, none pending, writes of distinct values other than 0, and no overlap within a session.
 
 mod orders;
 mod repeated_values;
@@ -320,7 +327,8 @@ fn part_e_sticky_client_is_served_during_a_partition() {
 }
 
 /// An update reaches a replica before a write in its causal past does. After each delivery, a new session
-/// reads every key there. If it sees the update without that write, the history is not causally consistent.
+/// reads every written key there. If it sees the update without that write, the history is not causally
+/// consistent.
 #[test]
 fn part_e_update_waits_for_its_dependencies() {
     // The dependency is an earlier write of the same session: y = 2 must wait for x = 1.
@@ -462,7 +470,8 @@ fn part_e_read_your_writes_and_monotonic_reads() {
         run.expect_causal_and_convergent();
     }
 
-    // Monotonic reads: c2 has read y = 2, and moves to `third`, which receives at most the earlier x = 1.
+    // Monotonic reads: c2 has read y = 2, and moves to `third`, which receives at most the earlier x = 1. A
+    // read that `third` answers, such as that of the unwritten z, must not remove y = 2 from c2's token.
     for [first, second, third] in role_assignments() {
         let mut run = Run::with_replicas(3);
 
@@ -487,6 +496,8 @@ fn part_e_read_your_writes_and_monotonic_reads() {
 /// it.
 #[test]
 fn part_e_monotonic_writes_and_writes_follow_reads() {
+    // The session that does not move writes z = 9 first. A counter at `first` then gives x = 1 a higher
+    // timestamp than `second` would give to its own first write.
     for key in ['x', 'y'] {
         // Monotonic writes: c1 has written x = 1. It writes again once `second` has caught up.
         for [first, second, third] in role_assignments() {
@@ -618,7 +629,8 @@ fn part_e_causal_and_convergent_in_any_storm() {
         }
     }
 
-    // Short random schedules in which writes repeat values.
+    // Short random schedules in which writes repeat values. A history passes if some choice of the write that
+    // each read has observed makes it causally consistent.
     let schedule_count = 5_000;
     repeated_values::check_schedules(schedule_count);
 

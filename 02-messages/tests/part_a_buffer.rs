@@ -75,7 +75,7 @@ fn part_a_provided_buffer_satisfies_the_buffer_properties() {
 /// An empty buffer returns null, and can still return messages afterward.
 #[test]
 fn part_a_an_empty_buffer_returns_null() {
-    let rule = "(A3) recv returns null if no message is waiting, and messages may still arrive later";
+    let rule = "recv returns null if no message is waiting, and messages may still arrive later";
     let mut fifo = Fifo::new();
     expect_recv(rule, &mut fifo, P, &[None, None, None]);
     fifo.send(P, 1);

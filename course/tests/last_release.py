@@ -97,8 +97,8 @@ def check_update(lab: Lab, work: Sources) -> None:
     result = run(shlex.join(["cargo", "course", "starter", str(workspace), "--update"]), ROOT)
     result.expect()
 
-    if [*workspace.rglob("*.new"), *workspace.rglob("*.mine")]:
-        raise result.failure("no file to merge")
+    if ": conflict;" in result.output:
+        raise result.failure("no conflict")
     updated = sources_in(workspace, lab)
     for file, text in work.items():
         written = code_lines(text) - code_lines(given.get(file, ""))

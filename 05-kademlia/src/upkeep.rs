@@ -8,7 +8,8 @@
 //! 1. **A node that joins and its neighbors learn of each other**, or lookups for keys near its id would miss it.
 //!    That holds for every join, also a repeated one, whatever other searches are running.
 //! 2. **A join reaches every range that can have nodes.** The node needs contacts there, and the nodes there need to
-//!    learn of it, even if its bucket for them is full. No lookup is spent on a range that is known to be empty.
+//!    learn of it, even if its bucket for them is full. No lookup is spent on a range that is closer than the closest
+//!    neighbor, because such a range is empty.
 //! 3. **A refresh queries its bucket's range**, whatever the bucket holds, because any contact may have died.
 //! 4. **Refreshes spread over the range.** If they kept ending at the same nodes, they would overload those and
 //!    discover no others.
@@ -17,7 +18,7 @@
 //!
 //! 5. **One surviving copy restores the others.** Any node that stores an unexpired value republishes it in time to
 //!    the nodes that are closest then, wherever it lies itself and whichever contacts it has.
-//! 6. **Republishing changes neither a value nor its expiration time.** Otherwise no value would ever expire, or a
+//! 6. **Republishing neither changes a value nor renews its TTL.** Otherwise no value would ever expire, or a
 //!    node could bring back one that it published before another node's update.
 //! 7. **A value costs about k STOREs per refresh interval, not k²**, although all its replicas run the same code and
 //!    receive each STORE at almost the same time.
@@ -30,7 +31,7 @@
 //! - Property 1 takes one search, with `Goal::Join`. It also covers the range of the closest neighbor's bucket.
 //! - Any other range takes one search, with `Goal::Refresh`, and no refresh repeats an earlier target.
 //! - `Timer::Replicate` fires from 1 to 1.25 times `settings.refresh` after a key's last STORE, and all of that
-//!   range is used.
+//!   range is used. It need not be set again after a republish, because the replicas then receive a STORE.
 
 use crate::contact::{Address, Contact};
 use crate::id::Id;

@@ -30,6 +30,7 @@
 //! - A reply makes **progress** if it names a node that is closer than every candidate so far, failed or not.
 //! - For property 6, a query that becomes slow counts as a reply without progress. Its late reply counts as another
 //!   reply, and a failure does not count at all.
+//! - Each query ends with one reply or one failure, and may become slow before that.
 //! - No candidate is ever dropped, because the invariants and Part E read them all from
 //!   [`candidates`](Lookup::candidates).
 

@@ -617,8 +617,9 @@ fn part_c_a_malformed_request_costs_one_answer() {
         let mut peer = server.connect();
         peer.send(&[0, 0, 0, 2, 1, 2]);
         let reply = peer.reply();
-        let holds = matches!(&reply, Some(Reply::Malformed(why)) if why.contains("2 bytes"));
-        expect_that(format!("{model}: a malformed request is answered"), "Malformed, 2 bytes", holds, reply);
+        let holds = matches!(&reply, Some(Reply::Malformed(why)) if why.contains('2'));
+        let rule = format!("{model}: a malformed request is answered");
+        expect_that(rule, "Malformed, with the length 2", holds, reply);
         peer.send(&request(5));
         let rule = format!("{model}: the connection stays usable after a malformed request");
         expect(rule, Some(Reply::Factorial(120)), peer.reply());

@@ -1,5 +1,8 @@
 //! Part D: at-least-once and at-most-once RPC over a network that loses, duplicates and delays messages.
 
+mod crash_points;
+
+use crash_points::CrashPoints;
 use proptest::prelude::*;
 use proptest::sample::select;
 use simnet::campaign::TestId;
@@ -239,11 +242,11 @@ fn part_d_at_least_once_carries_out_what_arrives() {
     let mut server = server(Semantics::AtLeastOnce);
     server.receive(CLIENT, request(1, append("x")));
     server.receive(CLIENT, request(1, append("x")));
-    let rule = "at-least-once: a request that arrives twice is executed twice";
+    let rule = "server property 5: with at-least-once, a request that arrives twice is executed twice";
     expect(rule, ServerState::new("xx", 2), state(server.process()));
 
     server.crash_and_restart(DiskOutcome::LoseUnsynced);
-    let rule = "at-least-once: both executions survive a crash";
+    let rule = "server property 2: with at-least-once, both executions survive a crash";
     expect(rule, ServerState::new("xx", 2), state(server.process()));
 
     check_against_the_model(Semantics::AtLeastOnce);
@@ -258,13 +261,12 @@ fn part_d_an_idempotent_call_is_not_safe_from_late_copies() {
         server.receive(CLIENT, request(1, put("old")));
         server.receive(CLIENT, request(2, put("new")));
         server.receive(CLIENT, request(1, put("old")));
-        let rule = "a late duplicate of a put is executed with at-least-once, and ignored with at-most-once";
+        let rule = "server properties 3 and 5: a late duplicate of a put is executed only with at-least-once";
         expect(format!("{rule} ({semantics:?})"), left.to_string(), state(server.process()).value);
     }
 }
 
-/// A sent message and its receiver. Unlike `Sent`, it omits whether the sender had synced its writes, so that
-/// tests can compare that separately.
+/// A sent message and its receiver.
 #[derive(Debug, PartialEq)]
 struct Outgoing {
     to: NodeId,
@@ -275,36 +277,50 @@ fn outgoing(sent: Vec<Sent<Message>>) -> Vec<Outgoing> {
     sent.into_iter().map(|sent| Outgoing { to: sent.to, message: sent.message }).collect()
 }
 
-const AFTER_SYNC: &str = "a message sent after sync";
-
-/// Describes, for each message, whether the sender's writes were durable when it was sent.
-fn durability(sent: &[Sent<Message>]) -> Vec<&'static str> {
-    sent.iter().map(|sent| if sent.durable { AFTER_SYNC } else { "a message sent before sync" }).collect()
-}
-
-/// At-most-once: a duplicate gets the stored answer, an older request gets none, and clients are independent.
+/// At-most-once: a duplicate gets the same answer, an older request gets none, and clients are independent.
 #[test]
 fn part_d_a_copy_gets_the_same_answer_and_is_not_carried_out() {
     let mut server = server(Semantics::AtMostOnce);
     let answer = vec![Outgoing { to: CLIENT, message: reply(1, Answer::Length(1)) }];
     let first = outgoing(server.receive(CLIENT, request(1, append("x"))));
-    expect("a new call is executed and answered", &answer, &first);
+    expect("server property 1: a new call is executed and answered", &answer, &first);
     let again = outgoing(server.receive(CLIENT, request(1, append("x"))));
-    expect("a duplicate gets the stored answer, because the first reply may have been lost", &answer, &again);
-    expect("a duplicate is not executed", ServerState::new("x", 1), state(server.process()));
+    expect(
+        "server properties 1 and 4: a duplicate gets the same reply, because the first may have been lost",
+        &answer,
+        &again,
+    );
+    expect(
+        "server property 3: a duplicate is not executed",
+        ServerState::new("x", 1),
+        state(server.process()),
+    );
     server.receive(NodeId(2), request(1, append("y")));
-    let rule = "the same request ID from another client is a different call";
+    let rule = "server property 1: the same request ID from another client is a different call";
     expect(rule, ServerState::new("xy", 2), state(server.process()));
     server.receive(CLIENT, request(2, append("z")));
     let old = outgoing(server.receive(CLIENT, request(1, append("x"))));
     expect("a duplicate of an older call gets no reply", vec![], old);
     expect(
-        "a duplicate of an older call is not executed",
+        "server property 3: a duplicate of an older call is not executed",
         ServerState::new("xyz", 3),
         state(server.process()),
     );
+    check_that_a_duplicate_get_has_the_same_answer();
     check_duplicates_across_the_wraparound();
     check_that_a_malformed_call_is_answered();
+}
+
+/// Another client changes the value between a get and its duplicate.
+fn check_that_a_duplicate_get_has_the_same_answer() {
+    let mut server = server(Semantics::AtMostOnce);
+    let get = request(1, Call::Get { key: "k".into() }.to_bytes());
+    let first = outgoing(server.receive(CLIENT, get.clone()));
+    server.receive(NodeId(2), request(1, append("x")));
+
+    let again = outgoing(server.receive(CLIENT, get));
+
+    expect("server property 4: all replies to a get are equal, even if the value has changed", first, again);
 }
 
 /// Without a reply, the sender of a malformed call would retransmit it forever.
@@ -316,8 +332,9 @@ fn check_that_a_malformed_call_is_answered() {
 
         for transmission in ["the request", "its duplicate"] {
             let sent = outgoing(server.receive(CLIENT, request(1, call.clone())));
-            let rule =
-                format!("a malformed call gets the answer of `dispatch` (call {call:?}, {transmission})");
+            let rule = format!(
+                "server property 1: a malformed call gets the answer of `dispatch` ({call:?}, {transmission})"
+            );
             expect(rule, &refusal, &sent);
         }
     }
@@ -325,25 +342,25 @@ fn check_that_a_malformed_call_is_answered() {
 
 fn check_duplicates_across_the_wraparound() {
     let mut server = server(Semantics::AtMostOnce);
-    for (id, text) in [(u16::MAX, "x"), (0, "y"), (u16::MAX, "x"), (5, "z")] {
+    for (id, text) in [(u16::MAX, "x"), (0, "y"), (u16::MAX, "x"), (5, "z"), (3, "late")] {
         server.receive(CLIENT, request(id, append(text)));
     }
-    let rule = "the server executes exactly the requests with a newer ID (IDs 65535, 0, 65535, 5)";
+    let rule = "server properties 1 and 3: of the requests 65535, 0, 65535, 5 and 3, only 65535, 0 and 5 are executed";
     expect(rule, ServerState::new("xyz", 3), state(server.process()));
 }
 
-/// The server syncs before it replies, and its registry and client table survive a crash.
+/// The server's properties hold across a crash, even one that directly follows a reply.
 #[test]
 fn part_d_an_answer_leaves_when_its_call_is_durable() {
     let mut server = server(Semantics::AtMostOnce);
-    let sent = server.receive(CLIENT, request(1, append("x")));
-    expect("the server syncs its log before it replies", vec![AFTER_SYNC], durability(&sent));
+    server.receive(CLIENT, request(1, append("x")));
     server.crash_and_restart(DiskOutcome::LoseUnsynced);
-    expect("an answered call survives a crash", ServerState::new("x", 1), state(server.process()));
+    let rule = "server property 2: an answered call survives a crash";
+    expect(rule, ServerState::new("x", 1), state(server.process()));
     let again = outgoing(server.receive(CLIENT, request(1, append("x"))));
-    let rule = "the client table survives a crash, so a duplicate gets the stored answer";
+    let rule = "server properties 1 and 4: after a crash, a duplicate gets the same reply as before";
     expect(rule, vec![Outgoing { to: CLIENT, message: reply(1, Answer::Length(1)) }], again);
-    let rule = "a duplicate of a call from before the crash is not executed";
+    let rule = "server property 3: a duplicate of a call from before the crash is not executed";
     expect(rule, ServerState::new("x", 1), state(server.process()));
 
     let get = Call::Get { key: "k".into() }.to_bytes();
@@ -352,34 +369,34 @@ fn part_d_an_answer_leaves_when_its_call_is_durable() {
     let sent = server.crash_and_restart(DiskOutcome::LoseUnsynced);
     expect("the server sends nothing while it recovers", vec![], outgoing(sent));
     let again = outgoing(server.receive(CLIENT, request(2, get)));
-    let stored = reply(2, Answer::Value(Some("x".into())));
+    let first = reply(2, Answer::Value(Some("x".into())));
     let rule =
-        "a get is logged too, so after a crash its duplicate gets the stored answer and not the newer value";
-    expect(rule, vec![Outgoing { to: CLIENT, message: stored }], again);
+        "server property 4: after a crash, a duplicate of a get has the same answer, not the newer value";
+    expect(rule, vec![Outgoing { to: CLIENT, message: first }], again);
 
-    check_against_the_model(Semantics::AtMostOnce);
     check_that_a_refused_call_is_durable("an empty call", &[]);
     check_that_a_refused_call_is_durable("a call of an unknown kind", &[9]);
     check_that_a_refused_call_is_durable("an append with a trailing byte", &[append("y"), vec![0]].concat());
+    check_against_the_model(Semantics::AtMostOnce);
 }
 
 /// Request 2 is delayed, and the server refuses request 3 and then crashes. The refusal has not changed the registry,
-/// but it has changed the client table.
+/// but call 2 must not be executed after it.
 fn check_that_a_refused_call_is_durable(description: &str, call: &[u8]) {
-    let mut server = server(Semantics::AtMostOnce);
+    let (mut server, _) = CrashPoints::start(Roles::SERVER, Node::Server(Server::new(Semantics::AtMostOnce)));
     server.receive(CLIENT, request(1, append("x")));
-
     let refusal = server.receive(CLIENT, request(3, call.to_vec()));
-    let rule = format!("the server syncs its log before it refuses {description}");
-    expect(rule, vec![AFTER_SYNC], durability(&refusal));
-    server.crash_and_restart(DiskOutcome::LoseUnsynced);
 
-    let rule = format!("{description} is logged like any other call, so after a crash");
+    let (mut server, _) = server.crash_after_last_send();
+
+    let context = format!("the server crashed right after it refused {description}");
     let late = server.receive(CLIENT, request(2, append("z")));
-    expect(format!("{rule} an older request is ignored"), vec![], outgoing(late));
+    expect(format!("server property 3: an older request is ignored ({context})"), vec![], outgoing(late));
     let again = server.receive(CLIENT, request(3, call.to_vec()));
-    expect(format!("{rule} its duplicate gets the stored answer"), outgoing(refusal), outgoing(again));
-    expect(format!("{rule} neither request is executed"), ServerState::new("x", 2), state(server.process()));
+    let rule = format!("server properties 1 and 4: a duplicate gets the same reply ({context})");
+    expect(rule, outgoing(refusal), outgoing(again));
+    let rule = format!("server properties 2 and 3: each of the two answered calls counts once ({context})");
+    expect(rule, ServerState::new("x", 2), state(server.process()));
 }
 
 /// The number of clients in a random run.
@@ -472,7 +489,7 @@ fn check_against_the_model(semantics: Semantics) {
 }
 
 fn compare_with_the_model(semantics: Semantics, first_id: u32, steps: &[Step]) {
-    let mut server = server(semantics);
+    let (mut server, _) = CrashPoints::start(Roles::SERVER, Node::Server(Server::new(semantics)));
     let mut model = Model { semantics, registry: Registry::default(), executions: 0, table: BTreeMap::new() };
     let mut histories: BTreeMap<NodeId, Vec<SentCall>> = BTreeMap::new();
 
@@ -496,8 +513,9 @@ fn compare_with_the_model(semantics: Semantics, first_id: u32, steps: &[Step]) {
                 }
             }
             Step::Crash => {
-                let sent = server.crash_and_restart(DiskOutcome::LoseUnsynced);
+                let (restarted, sent) = server.crash();
                 expect("the server sends nothing while it recovers", vec![], outgoing(sent));
+                server = restarted;
             }
         }
         let rule =
@@ -506,27 +524,37 @@ fn compare_with_the_model(semantics: Semantics, first_id: u32, steps: &[Step]) {
     }
 }
 
-/// Delivers a request to the server and to the model, and compares their replies.
-fn deliver_to_both(server: &mut Solo<Node>, model: &mut Model, client: NodeId, sent: &SentCall) {
+/// Delivers a request to the server and to the model, and compares their replies. Also checks what a crash right after
+/// the reply would leave.
+fn deliver_to_both(server: &mut CrashPoints, model: &mut Model, client: NodeId, sent: &SentCall) {
     let id = sent.id();
-    let executions_before = model.executions;
+    let message = request(id, sent.call.to_bytes());
     let mut expected = Vec::new();
     if let Some(answer) = model.request(client, sent) {
         expected.push(Outgoing { to: client, message: reply(id, answer) });
     }
 
-    let replies = server.receive(client, request(id, sent.call.to_bytes()));
+    let replies = outgoing(server.receive(client, message.clone()));
 
     let context = format!("{:?}, request #{id} of {client:?}: {:?}", model.semantics, sent.call);
-    let durability = durability(&replies);
-    let rule = format_args!("the server replies as the table in the comment of `request` shows ({context})");
-    expect(rule, expected, outgoing(replies));
-    if model.executions > executions_before {
+    let rule = format_args!("the server sends exactly the reply that its properties demand ({context})");
+    expect(rule, &expected, &replies);
+    let rule = format_args!("the server executes exactly the calls that its properties demand ({context})");
+    expect(rule, model.view(), server.process().view());
+
+    let (mut restarted, _) = server.crash_after_last_send();
+    let rule = format_args!("server property 2: a crash right after a reply undoes no execution ({context})");
+    expect(rule, model.view(), restarted.process().view());
+    if model.semantics == Semantics::AtMostOnce {
+        let replies = outgoing(restarted.receive(client, message));
+        let context = format!("the server crashed right after its reply; {context}");
         expect(
-            format_args!("the server syncs its log before it replies ({context})"),
-            vec![AFTER_SYNC],
-            durability,
+            format_args!("server property 4: a duplicate gets the same reply ({context})"),
+            expected,
+            replies,
         );
+        let rule = format_args!("server property 3: a duplicate is not executed ({context})");
+        expect(rule, model.view(), restarted.process().view());
     }
 }
 
@@ -557,26 +585,38 @@ fn part_d_a_client_asks_until_it_is_answered_and_no_longer() {
     let outputs = client.take_outputs();
     let [Output::Called(call)] = &outputs[..] else {
         panic!(
-            "rule broken: the client begins one call at a time\n  expected: [Called(..)]\n  got: {outputs:?}"
+            "rule broken: client property 1: one call begins at a time\n  expected: [Called(..)]\n  got: {outputs:?}"
         )
     };
     let transmission = vec![Outgoing { to: Roles::SERVER, message: request(1, call.to_bytes()) }];
-    expect("a request goes to the server, and holds the call in flight", &transmission, &outgoing(first));
+    expect(
+        "client property 1: a request goes to the server, and holds the call in flight",
+        &transmission,
+        &outgoing(first),
+    );
 
     for _ in 0..3 {
         let delays: Vec<Duration> = client.timers().map(|(_, delay)| delay).collect();
-        expect("each transmission sets one timer, to `self.timeout`", vec![TIMEOUT], delays);
+        expect("`Timer::Resend` is due `timeout` after each request", vec![TIMEOUT], delays);
         let again = client.fire_next_timer().map(|(_, sent)| outgoing(sent));
-        expect("each timeout retransmits the same request", Some(&transmission), again.as_ref());
+        expect(
+            "client properties 2 and 4: each timeout retransmits the same request",
+            Some(&transmission),
+            again.as_ref(),
+        );
     }
     for id in [0, 2] {
         let other = client.receive(NodeId(0), reply(id, Answer::Done));
-        expect("a reply with another request ID triggers no request", vec![], ids(&other));
+        expect("client property 3: a reply with another request ID triggers no request", vec![], ids(&other));
     }
     let second = client.receive(NodeId(0), reply(1, Answer::Length(5)));
-    expect("the matching reply starts the next call", vec![RequestId(2)], ids(&second));
+    expect(
+        "client property 2: once a call is answered, the next one begins",
+        vec![RequestId(2)],
+        ids(&second),
+    );
     let late = client.receive(NodeId(0), reply(1, Answer::Length(5)));
-    expect("a duplicate reply triggers no request", vec![], ids(&late));
+    expect("client property 3: a duplicate reply triggers no request", vec![], ids(&late));
     let done = client.receive(NodeId(0), reply(2, Answer::Length(9)));
     expect("the last reply triggers no request", vec![], ids(&done));
     let timer = client.fire_next_timer().map(|(timer, _)| timer);
@@ -589,6 +629,7 @@ fn part_d_a_client_asks_until_it_is_answered_and_no_longer() {
 
 /// The server of a client that [`client_with_calls`] starts.
 const OTHER_SERVER: NodeId = NodeId(7);
+const FIELDS: &str = "`begun` counts the calls started, and `open` is the ID of the call in flight";
 
 /// Like [`client`], but with the given calls, whose request IDs follow `last_id`.
 fn client_with_calls(calls: Vec<Call>, last_id: u16) -> (Solo<Node>, Vec<Sent<Message>>) {
@@ -611,7 +652,8 @@ fn expect_ignored(client: &mut Solo<Node>, id: u16) {
     let delays: Vec<Duration> = client.timers().map(|(_, delay)| delay).collect();
 
     for answer in [Answer::Done.to_bytes(), vec![9]] {
-        let rule = format!("a reply to #{id}, which is not in flight, is ignored (answer {answer:?})");
+        let rule =
+            format!("client property 3: a reply to #{id}, which is not in flight, is ignored ({answer:?})");
         let sent = client.receive(OTHER_SERVER, Message::Reply { id: RequestId(id), answer });
 
         expect(format!("{rule}: it causes no output"), vec![], client.take_outputs());
@@ -639,13 +681,17 @@ fn check_that_every_call_is_handled_like_the_first() {
 
     for (index, (call, answer)) in exchanges.into_iter().enumerate() {
         id = id.wrapping_add(1);
-        let durability = durability(&sent);
         expect("each call is sent with the next request ID", transmission_of(id, &call), outgoing(sent));
-        expect(format!("the client syncs request ID #{id} before it sends"), vec![AFTER_SYNC], durability);
+        let view = View::Client { begun: index + 1, open: Some(RequestId(id)) };
+        expect(FIELDS, view, client.process().view());
         let delays: Vec<Duration> = client.timers().map(|(_, delay)| delay).collect();
-        expect(format!("request #{id} sets one timer, to `self.timeout`"), vec![TIMEOUT], delays);
+        expect(format!("`Timer::Resend` is due `timeout` after request #{id}"), vec![TIMEOUT], delays);
         let again = client.fire_next_timer().map(|(_, sent)| outgoing(sent));
-        expect("a timeout retransmits the call in flight", Some(transmission_of(id, &call)), again);
+        expect(
+            "client property 2: a timeout retransmits the call in flight",
+            Some(transmission_of(id, &call)),
+            again,
+        );
         expect_ignored(&mut client, id.wrapping_sub(1));
         expect_ignored(&mut client, id.wrapping_add(1));
 
@@ -655,7 +701,7 @@ fn check_that_every_call_is_handled_like_the_first() {
             Some(call) => Output::Called(call.clone()),
             None => Output::Finished,
         };
-        let rule = "the matching reply outputs its answer, and then starts the next call";
+        let rule = "a call's answer is output, and then the next call begins or `is_done` becomes true";
         expect(rule, vec![Output::Answered(answer), next], client.take_outputs());
     }
     expect_ignored(&mut client, id);
@@ -671,38 +717,78 @@ fn check_that_a_malformed_answer_completes_its_call(answer: Vec<u8>) {
     expect_that(rule, "[Answered(Refused(..)), Called(..)]", holds, outputs);
 }
 
-/// The client does not reuse a request ID after a crash.
+/// The client neither reuses a request ID nor repeats a call after a crash.
 #[test]
 fn part_d_a_client_never_uses_a_number_twice() {
-    let (mut client, first) = client(3);
-    expect("the client syncs its request ID before it sends", vec![AFTER_SYNC], durability(&first));
-    let after = client.crash_and_restart(DiskOutcome::LoseUnsynced);
-    expect("after a crash, the client continues with a new request ID", vec![RequestId(2)], ids(&after));
+    check_crashes_between_events();
+    check_crashes_right_after_a_request();
+}
 
-    client.crash_and_restart(DiskOutcome::LoseUnsynced);
-    let after = client.crash_and_restart(DiskOutcome::LoseUnsynced);
-    expect("a call counts as begun on disk, so 3 crashes abandon all 3 calls", vec![], ids(&after));
-
-    check_that_every_call_is_stored();
+/// Returns four different calls.
+fn four_gets() -> Vec<Call> {
+    ["a", "b", "c", "d"].map(|key| Call::Get { key: key.into() }).to_vec()
 }
 
 /// The client crashes during its second, third and last call. Its request IDs differ from the number of calls begun.
-fn check_that_every_call_is_stored() {
-    let calls = ["a", "b", "c", "d"].map(|key| Call::Get { key: key.into() });
-    let (mut client, _) = client_with_calls(calls.to_vec(), u16::MAX - 1);
+fn check_crashes_between_events() {
+    let calls = four_gets();
+    let (mut client, _) = client_with_calls(calls.clone(), u16::MAX - 1);
     client.receive(OTHER_SERVER, reply(u16::MAX, Answer::Value(None)));
 
     // The second call is in flight, and has the ID 0.
-    for (id, call) in [(1, &calls[2]), (2, &calls[3])] {
+    let mut abandoned_id = 0;
+    for (index, call) in calls.iter().enumerate().skip(2) {
         let sent = client.crash_and_restart(DiskOutcome::LoseUnsynced);
-        let rule = "after a crash, the client abandons its call, and sends the next with the next request ID";
-        expect(rule, transmission_of(id, call), outgoing(sent));
-        expect_ignored(&mut client, id - 1);
+        let id = expect_next_call("a crash", sent, call, abandoned_id);
+        expect(FIELDS, View::Client { begun: index + 1, open: Some(RequestId(id)) }, client.process().view());
+        expect_ignored(&mut client, abandoned_id);
+        abandoned_id = id;
     }
 
     let sent = client.crash_and_restart(DiskOutcome::LoseUnsynced);
-    expect("after a crash during its last call, the client sends nothing", vec![], outgoing(sent));
-    expect_ignored(&mut client, 2);
+    expect(
+        "client property 5: after a crash during its last call, the client sends nothing",
+        vec![],
+        outgoing(sent),
+    );
+    let rule = "`is_done` is true once the last call is abandoned";
+    expect(rule, vec![Output::Finished], client.take_outputs());
+    expect_ignored(&mut client, abandoned_id);
+}
+
+/// The client crashes as soon as it has sent the first request of a call, before its handler has returned. It does so
+/// in each call but the last, and then again in the call with which it has restarted.
+fn check_crashes_right_after_a_request() {
+    const CRASH: &str = "a crash right after a request";
+    let calls = four_gets();
+    let node = Node::Client(Client::new(OTHER_SERVER, calls.clone(), TIMEOUT, RequestId(0)));
+    let (mut client, _) = CrashPoints::start(CLIENT, node);
+
+    for id in 1..=3 {
+        let later_calls = &calls[usize::from(id)..];
+        let (restarted, sent) = client.crash_after_last_send();
+        let id_after_restart = expect_next_call(CRASH, sent, &later_calls[0], id);
+        if let Some(call) = later_calls.get(1) {
+            let (_, sent) = restarted.crash_after_last_send();
+            expect_next_call(CRASH, sent, call, id_after_restart);
+        }
+
+        client.receive(OTHER_SERVER, reply(id, Answer::Value(None)));
+    }
+}
+
+/// Checks that a restarted client has sent one request, for `call` and with a newer ID than `abandoned_id`. Returns
+/// that ID.
+fn expect_next_call(crash: &str, sent: Vec<Sent<Message>>, call: &Call, abandoned_id: u16) -> u16 {
+    let rule = format!("client property 5: after {crash}, the client continues with the next call, {call:?}");
+    expect_that(&rule, "one request", sent.len() == 1, ids(&sent));
+    let id = id_of(&sent[0].message);
+    expect(rule, transmission_of(id.0, call), outgoing(sent));
+
+    let rule = format!("client property 4: after {crash}, the next call has a newer ID");
+    let is_newer = id.is_newer_than(RequestId(abandoned_id));
+    expect_that(rule, &format!("an ID newer than #{abandoned_id}"), is_newer, id);
+    id.0
 }
 
 /// Under the same loss and duplication, at-least-once semantics corrupts the registry and at-most-once does

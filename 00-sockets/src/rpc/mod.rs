@@ -7,8 +7,7 @@
 //!
 //! - **At-least-once**: it executes every request that arrives. This is safe only if neither a repeated nor a
 //!   late request changes the state.
-//! - **At-most-once**: it stores each client's latest request ID and answer. A duplicate of that request gets
-//!   the stored answer, and older requests are ignored.
+//! - **At-most-once**: it recognizes a duplicate by its request ID, and does not execute the call again.
 //!
 //! If the client keeps retransmitting, and the server's state survives crashes, each call executes exactly
 //! once.

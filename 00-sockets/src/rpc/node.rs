@@ -46,7 +46,7 @@ impl simnet::Message for Message {
 /// The timers of a client. The server has none.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Timer {
-    /// The retransmission timer, which fires if the call in flight has not been answered in time.
+    /// The retransmission timer.
     Resend,
 }
 

@@ -1,4 +1,36 @@
-//! The RPC server: a key-value store (the registry), plus the client table that detects duplicate requests.
+// solution: file — Part D: the RPC server
+//! The RPC server. It executes calls on a key-value store, the registry, with [`dispatch`].
+//!
+//! The network may lose, delay, reorder and duplicate messages, and the server may crash between any two uses of
+//! `ctx`. Each client makes one call at a time, and numbers its own calls. Its [`RequestId`]s grow and wrap around,
+//! and the server may never receive some of them.
+//!
+//! # Properties
+//!
+//! These hold across crashes, and for every call, even a get or a malformed one.
+//!
+//! 1. **Progress.** Every request gets a reply with its call's answer, unless the server has executed a later call
+//!    of the same client. A client waits until a reply arrives, and any reply may be lost.
+//! 2. **Durability.** A crash undoes no execution whose reply has been sent, because the client may have acted on it.
+//!
+//! With [`Semantics::AtMostOnce`]:
+//!
+//! 3. **At most once.** A call is executed at most once, and never after a later call of the same client.
+//!    Otherwise a delayed request could overwrite a newer value.
+//! 4. **One answer.** All replies to a call are equal, because the client may receive any one of them.
+//!
+//! With [`Semantics::AtLeastOnce`], which exists to show what goes wrong without properties 3 and 4:
+//!
+//! 5. **No filter.** Every request is executed and answered, even a duplicate or a late one.
+//!
+//! # Choices that the tests fix
+//!
+//! - A request causes at most one message, a [`Message::Reply`] with the same ID, which is sent at once. The server
+//!   sends nothing else, and sets no timer.
+//! - A request gets a reply only if property 1 or 5 demands one.
+//! - One test makes 70,000 calls on 1,000 keys, which takes too long if each call stores the whole registry.
+//!
+//! Try to keep the memory per client constant, too. No test checks that.
 
 use super::call::dispatch;
 use super::node::{Ctx, Message};
@@ -14,7 +46,7 @@ use std::collections::BTreeMap;
 pub enum Semantics {
     /// Execute every request that arrives, including duplicates.
     AtLeastOnce,
-    /// Execute each call at most once, and answer a duplicate with the stored answer.
+    /// Execute each call at most once.
     AtMostOnce,
 }
 
@@ -30,45 +62,29 @@ struct LastCall {
 pub struct Server {
     semantics: Semantics,
     pub(crate) registry: Registry,
-    /// The number of calls executed, including those replayed from the log after a restart.
+    /// The number of executions that `registry` reflects, including gets, malformed calls and those before a crash.
     pub(crate) carried_out: u64,
     /// The client table: the last executed call of each client, which is used to detect duplicate requests.
     table: BTreeMap<NodeId, LastCall>,
 }
 
 impl Server {
-    /// Creates a server with an empty registry and client table.
+    /// Creates a server with an empty registry. After a crash, this is called again.
     pub fn new(semantics: Semantics) -> Self {
         Server { semantics, registry: Registry::default(), carried_out: 0, table: BTreeMap::new() }
     }
 
-    /// Recovers the registry and the client table by replaying the log that [`request`](Self::request) wrote.
-    ///
-    /// This runs at every start, including the first, when the log is empty. It sends no messages.
+    /// Handles the node's first start and each restart. The properties must hold across the restart.
     pub fn start(&mut self, ctx: &mut Ctx<'_>) {
-        // solution: begin — Part D: recover the server from its log
         for (client, id, call) in ctx.storage().log::<(NodeId, RequestId, Vec<u8>)>() {
             self.execute(client, id, &call);
         }
-        // solution: end
     }
 
-    /// Handles a request from `client`, which may be a duplicate.
+    /// Handles a [`Message::Request`] from `client`, with properties 1 to 5.
     ///
-    /// | case | action |
-    /// |---|---|
-    /// | at-least-once semantics | execute and reply |
-    /// | `client` is not in the table, or `id` is newer than its entry | execute and reply |
-    /// | `id` equals the entry's | reply with the stored answer |
-    /// | otherwise | ignore the request |
-    ///
-    /// A malformed call is answered like any other, with what `execute` returns.
-    ///
-    /// A reply is one [`Message::Reply`] with the same `id`. An executed call must be appended to the log and
-    /// synced *before* its reply is sent. The type of a log entry is up to you, but [`start`](Self::start)
-    /// must read the same type; `(NodeId, RequestId, Vec<u8>)` works.
+    /// It may use [`dispatch`] and [`RequestId::is_newer_than`].
     pub fn request(&mut self, client: NodeId, id: RequestId, call: Vec<u8>, ctx: &mut Ctx<'_>) {
-        // solution: begin — Part D: handle a request that may be a duplicate
         if self.semantics == Semantics::AtMostOnce
             && let Some(last) = self.table.get(&client)
             && !id.is_newer_than(last.id)
@@ -85,7 +101,6 @@ impl Server {
         ctx.storage().append(&(client, id, call));
         ctx.storage().sync();
         ctx.send(client, Message::Reply { id, answer });
-        // solution: end
     }
 
     /// Executes a call, records it in the client table, and returns the marshaled answer. It does not touch

@@ -185,7 +185,7 @@ fn failure_of_lab_00s_server_does_not_mention_its_client() {
         with_saved_failures("00-sockets", &["part_d_a_copy_gets_the_same_answer_and_is_not_carried_out"]);
 
     let next = course_in(root.path(), &["next", "00"]);
-    next.expect(0, &["  1. handle a request that may be a duplicate: 00-sockets/src/rpc/server.rs:"]);
+    next.expect(0, &["  1. the RPC server: 00-sockets/src/rpc/server.rs"]);
     assert_lacks(&next.stdout, &["client.rs", "look at"]);
 }
 

@@ -1,0 +1,77 @@
+//! The RPC server. It executes calls on a key-value store, the registry, with [`dispatch`].
+//!
+//! The network may lose, delay, reorder and duplicate messages, and the server may crash between any two uses of
+//! `ctx`. Each client makes one call at a time, and numbers its own calls. Its [`RequestId`]s grow and wrap around,
+//! and the server may never receive some of them.
+//!
+//! # Properties
+//!
+//! These hold across crashes, and for every call, even a get or a malformed one.
+//!
+//! 1. **Progress.** Every request gets a reply with its call's answer, unless the server has executed a later call
+//!    of the same client. A client waits until a reply arrives, and any reply may be lost.
+//! 2. **Durability.** A crash undoes no execution whose reply has been sent, because the client may have acted on it.
+//!
+//! With [`Semantics::AtMostOnce`]:
+//!
+//! 3. **At most once.** A call is executed at most once, and never after a later call of the same client.
+//!    Otherwise a delayed request could overwrite a newer value.
+//! 4. **One answer.** All replies to a call are equal, because the client may receive any one of them.
+//!
+//! With [`Semantics::AtLeastOnce`], which exists to show what goes wrong without properties 3 and 4:
+//!
+//! 5. **No filter.** Every request is executed and answered, even a duplicate or a late one.
+//!
+//! # Choices that the tests fix
+//!
+//! - A request causes at most one message, a [`Message::Reply`] with the same ID, which is sent at once. The server
+//!   sends nothing else, and sets no timer.
+//! - A request gets a reply only if property 1 or 5 demands one.
+//! - One test makes 70,000 calls on 1,000 keys, which takes too long if each call stores the whole registry.
+//!
+//! Try to keep the memory per client constant, too. No test checks that.
+
+use super::call::dispatch;
+use super::node::{Ctx, Message};
+use super::registry::Registry;
+use super::request_id::RequestId;
+use serde::{Deserialize, Serialize};
+use simnet::NodeId;
+
+/// How the server treats a duplicate request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Semantics {
+    /// Execute every request that arrives, including duplicates.
+    AtLeastOnce,
+    /// Execute each call at most once.
+    AtMostOnce,
+}
+
+/// The state of the server. Add your own fields and types, with the same `derive`s. Keep the two given fields up to
+/// date, because the provided code and the tests read them after every event.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Server {
+    pub(crate) registry: Registry,
+    /// The number of executions that `registry` reflects, including gets, malformed calls and those before a crash.
+    pub(crate) carried_out: u64,
+}
+
+impl Server {
+    /// Creates a server with an empty registry. After a crash, this is called again.
+    pub fn new(semantics: Semantics) -> Self {
+        Server { registry: Registry::default(), carried_out: 0 }
+    }
+
+    /// Handles the node's first start and each restart. The properties must hold across the restart.
+    pub fn start(&mut self, ctx: &mut Ctx<'_>) {
+        todo!("Part D: the RPC server")
+    }
+
+    /// Handles a [`Message::Request`] from `client`, with properties 1 to 5.
+    ///
+    /// It may use [`dispatch`] and [`RequestId::is_newer_than`].
+    pub fn request(&mut self, client: NodeId, id: RequestId, call: Vec<u8>, ctx: &mut Ctx<'_>) {
+        todo!("Part D: the RPC server")
+    }
+}

@@ -622,9 +622,9 @@ fn part_d_a_client_asks_until_it_is_answered_and_no_longer() {
     let timer = client.fire_next_timer().map(|(timer, _)| timer);
     expect("no timer is pending after the last reply", None, timer);
 
+    check_that_every_call_is_handled_like_the_first();
     check_that_a_malformed_answer_completes_its_call(vec![9]);
     check_that_a_malformed_answer_completes_its_call(vec![]);
-    check_that_every_call_is_handled_like_the_first();
 }
 
 /// The server of a client that [`client_with_calls`] starts.

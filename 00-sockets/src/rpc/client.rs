@@ -15,7 +15,8 @@
 //! 4. **One ID per call.** All requests of a call are identical, and their ID is newer than that of the call before,
 //!    even across a crash. The server has only the ID to distinguish a new call from a duplicate.
 //! 5. **No second try after a crash.** A call that was in flight during a crash is abandoned, and the client
-//!    continues with the next one. Its caller is gone, and the server may already have executed it.
+//!    continues with the next one. Its caller is gone, and the server may already have executed it. A call whose
+//!    first request was about to be sent may be abandoned too.
 //!
 //! # Choices that the tests fix
 //!

@@ -27,9 +27,9 @@
 //! - A request causes at most one message, a [`Message::Reply`] with the same ID, which is sent at once. The server
 //!   sends nothing else, and sets no timer.
 //! - A request gets a reply only if property 1 or 5 demands one.
-//! - One test makes 70,000 calls on 1,000 keys, which takes too long if each call stores the whole registry.
 //!
-//! Try to keep the memory per client constant, too. No test checks that.
+//! Try to keep the work per call and the memory per client constant. One test makes 70,000 calls on 1,000 keys
+//! within a time limit, and is about ten times slower if each call stores the whole registry.
 
 use super::call::dispatch;
 use super::node::{Ctx, Message};

@@ -116,6 +116,14 @@ impl<'a> TaskFinder<'a> {
         }
 
         let subject = self.subject().filter(|task| executed.contains(task));
+        // No coverage is recorded for whole files, so assume that a test of one does not execute its part's others.
+        if let Some(subject) = subject
+            && subject.is_whole_file
+            && failure.seed.is_none()
+        {
+            executed
+                .retain(|task| !task.is_whole_file || task.part != subject.part || task.file == subject.file);
+        }
         let is_untested = |task: &mut &Task| subject != Some(*task) && is_own(task) && self.is_untested(task);
         let untested: BTreeSet<String> =
             executed.extract_if(.., is_untested).map(|task| task.part.clone()).collect();

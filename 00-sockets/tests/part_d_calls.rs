@@ -374,10 +374,25 @@ fn part_d_an_answer_leaves_when_its_call_is_durable() {
         "server property 4: after a crash, a duplicate of a get has the same answer, not the newer value";
     expect(rule, vec![Outgoing { to: CLIENT, message: first }], again);
 
+    check_a_crash_right_after_the_reply();
     check_that_a_refused_call_is_durable("an empty call", &[]);
     check_that_a_refused_call_is_durable("a call of an unknown kind", &[9]);
     check_that_a_refused_call_is_durable("an append with a trailing byte", &[append("y"), vec![0]].concat());
     check_against_the_model(Semantics::AtMostOnce);
+}
+
+/// The server crashes as soon as it has sent the reply to an append, before its handler has returned.
+fn check_a_crash_right_after_the_reply() {
+    let (mut server, _) = CrashPoints::start(Roles::SERVER, Node::Server(Server::new(Semantics::AtMostOnce)));
+    server.receive(CLIENT, request(1, append("x")));
+
+    let (mut server, _) = server.crash_after_last_send();
+
+    let rule = "server property 2: an append survives if the server crashed right after its reply";
+    expect(rule, ServerState::new("x", 1), state(server.process()));
+    server.receive(CLIENT, request(1, append("x")));
+    let rule = "server property 3: a duplicate is not executed if the server crashed right after its reply";
+    expect(rule, ServerState::new("x", 1), state(server.process()));
 }
 
 /// Request 2 is delayed, and the server refuses request 3 and then crashes. The refusal has not changed the registry,

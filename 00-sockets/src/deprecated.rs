@@ -49,7 +49,7 @@ pub mod rpc {
         use simnet::sim::TimedOutput;
         use simnet::{NodeId, Time};
 
-        pub use crate::rpc::rules::{ANSWERED, HISTORY, KEPT, ONCE, judge_history, situation};
+        pub use crate::rpc::rules::{ANSWERED, HISTORY, KEPT, ONCE, coverage_goal, judge_history};
 
         /// A [`rules::Invariants`] monitor for a server with any node ID.
         #[derive(Clone, Debug, PartialEq, Eq, Hash)]

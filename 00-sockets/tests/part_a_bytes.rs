@@ -198,7 +198,7 @@ fn framed(payloads: &[&[u8]]) -> Vec<u8> {
 ///
 /// `htonl` converts 32 bits, so a C program that passes 64-bit results through it corrupts 13!.
 #[test]
-fn part_a_thirteen_factorial_does_not_fit_through_htonl() {
+fn part_a_reply_carries_a_64_bit_result() {
     let through_htonl = u64::from(u32::from_be_bytes(naive::marshal_by_htonl(FACTORIAL_13)));
     expect("naive code: htonl drops the upper half of 13!", 1_932_053_504, through_htonl);
 
@@ -211,7 +211,7 @@ fn part_a_thirteen_factorial_does_not_fit_through_htonl() {
 ///
 /// A number sent in native byte order is misread by a machine with the opposite order.
 #[test]
-fn part_a_bytes_go_most_significant_first() {
+fn part_a_marshaling_uses_network_byte_order() {
     let foreign = naive::marshal_as_in_memory(5).into_iter().rev().collect::<Vec<_>>();
     let read = u64::from_ne_bytes(foreign.try_into().unwrap());
     expect("naive code: the opposite byte order turns 5 into 5 · 2⁵⁶", 5 << 56, read);
@@ -231,7 +231,7 @@ fn part_a_bytes_go_most_significant_first() {
 
 /// Factorials up to 34! are exact, and overflow is reported instead of wrapping.
 #[test]
-fn part_a_twenty_factorial_and_beyond_are_right() {
+fn part_a_factorial_is_exact_or_reports_overflow() {
     expect("naive code: 20! fits in 64 bits", 2_432_902_008_176_640_000, naive::factorial(20));
     expect("naive code: 21! overflows 64 bits", 14_197_454_024_290_336_768, naive::factorial(21));
 
@@ -258,7 +258,7 @@ fn part_a_twenty_factorial_and_beyond_are_right() {
 
 /// A payload with a wrong length, an unknown kind or invalid UTF-8 is rejected with a descriptive error.
 #[test]
-fn part_a_a_payload_that_is_no_message_is_refused_with_reasons() {
+fn part_a_malformed_payload_is_rejected_with_a_reason() {
     let rule = "an invalid payload is an error that states what was read and what was expected";
     for length in [0, 1, 4, 7, 9, 12, 16] {
         let result = Request::from_bytes(&vec![0; length]);
@@ -300,7 +300,7 @@ fn part_a_a_payload_that_is_no_message_is_refused_with_reasons() {
 ///
 /// A `read` may return fewer bytes than were requested.
 #[test]
-fn part_a_a_short_read_is_not_the_whole() {
+fn part_a_read_full_continues_after_short_reads() {
     let number = 5_u64.to_be_bytes();
     let short = naive::read_once(&mut Trickle::of(&number, 3), 8).unwrap().len();
     expect("naive code: a single read returns 3 of 8 bytes", 3, short);
@@ -323,7 +323,7 @@ fn part_a_a_short_read_is_not_the_whole() {
 ///
 /// A `write` may accept fewer bytes than it was given.
 #[test]
-fn part_a_a_short_write_is_not_the_whole() {
+fn part_a_writing_continues_after_short_writes() {
     let bytes: Vec<u8> = (0..100).collect();
     let taken = naive::write_once(&mut Trickle::of(&[], 7), &bytes).unwrap();
     expect("naive code: a single write accepts 7 of 100 bytes", 7, taken);
@@ -353,7 +353,7 @@ fn part_a_a_short_write_is_not_the_whole() {
 ///
 /// A signal can end a blocked call with `EINTR` before it has transferred any bytes.
 #[test]
-fn part_a_an_interruption_is_no_error() {
+fn part_a_interrupted_read_or_write_is_retried() {
     let mistake = "naive code: an interrupted call is treated as a failure";
     let read = naive::read_once(&mut Interrupting::of(b"abc"), 3).map_err(|error| error.kind());
     expect(mistake, Err(ErrorKind::Interrupted), read);
@@ -376,7 +376,7 @@ fn part_a_an_interruption_is_no_error() {
 
 /// Only `Interrupted` is retried.
 #[test]
-fn part_a_real_errors_come_through() {
+fn part_a_io_errors_other_than_eintr_are_returned() {
     let rule = "errors other than Interrupted are returned to the caller";
     let read = read_full(&mut Broken::default(), &mut [0; 4]).map_err(|error| error.kind());
     expect(rule, Err(ErrorKind::ConnectionReset), read);
@@ -414,7 +414,7 @@ fn part_a_real_errors_come_through() {
 ///
 /// A single `read` may return several messages.
 #[test]
-fn part_a_messages_that_arrive_together_are_told_apart() {
+fn part_a_several_frames_in_one_read_are_decoded_separately() {
     let bytes = framed(&[b"one", b"", b"three"]);
     let together = naive::read_once(&mut &bytes[..], 1024).unwrap().len();
     expect("naive code: a single read returns three messages as one", bytes.len(), together);
@@ -461,7 +461,7 @@ fn check_that_both_readers_return(payload: &[u8]) {
 
 /// A frame is a 4-byte big-endian length followed by the payload.
 #[test]
-fn part_a_a_frame_is_its_length_and_its_payload() {
+fn part_a_frame_is_a_length_prefix_and_a_payload() {
     let rule = "a frame is the payload's length as a big-endian u32, followed by the payload";
     expect(rule, vec![0, 0, 0, 3, b'a', b'b', b'c'], framed(&[b"abc"]));
     expect(rule, vec![0, 0, 1, 44, 7], framed(&[&[7; 300]])[..5].to_vec());
@@ -486,7 +486,7 @@ fn part_a_a_frame_is_its_length_and_its_payload() {
 ///
 /// A 4-byte header can announce 4 GiB, which a trusting receiver would try to allocate.
 #[test]
-fn part_a_a_hostile_length_is_refused_before_anything_is_allocated() {
+fn part_a_oversized_frame_is_rejected_before_allocation() {
     let hostile = [0xFF; 4];
     expect("naive code: a 4-byte header causes a 4 GiB allocation", 4_294_967_295, naive::room_for(hostile));
 
@@ -542,7 +542,7 @@ fn check_that_zero_is_a_limit() {
 
 /// EOF is valid between frames. Inside a frame, it is an error that states how many bytes arrived.
 #[test]
-fn part_a_an_end_within_a_frame_is_an_error() {
+fn part_a_eof_inside_a_frame_is_an_error() {
     let bytes = framed(&[b"abc"]);
     let read = read_frame(&mut Trickle::of(&[], 2), 16).map_err(|error| error.to_string());
     expect("read_frame returns None at EOF between frames", Ok(None), read);
@@ -588,7 +588,7 @@ fn any_text() -> impl Strategy<Value = String> {
 proptest! {
     /// Decoding gives the same frames wherever the stream is split.
     #[test]
-    fn part_a_any_frames_survive_any_cuts(
+    fn part_a_frames_decode_wherever_the_stream_is_split(
         payloads in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..40), 0..12),
         cuts in proptest::collection::vec(1_usize..30, 1..40),
     ) {
@@ -616,7 +616,7 @@ proptest! {
 
     /// Every message survives a round trip, and arbitrary bytes never cause a panic.
     #[test]
-    fn part_a_any_message_survives_the_wire(
+    fn part_a_random_messages_survive_a_marshaling_round_trip(
         number in prop_oneof![Just(0_u64), Just(u64::MAX), any::<u64>()],
         product in prop_oneof![Just(0_u128), Just(u128::MAX), any::<u128>()],
         text in any_text(),

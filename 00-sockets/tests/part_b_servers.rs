@@ -217,20 +217,20 @@ fn session_rejects_an_oversized_frame() {
 
 /// The iterative server answers every request on a connection.
 #[test]
-fn part_b_the_iterative_server_answers() {
+fn part_b_iterative_server_answers_every_request() {
     answers(Model::Iterative);
     session_rejects_an_oversized_frame();
 }
 
 /// The thread-per-connection server answers every request on a connection.
 #[test]
-fn part_b_the_server_with_threads_answers() {
+fn part_b_thread_per_connection_server_answers_every_request() {
     answers(Model::Threads);
 }
 
 /// The event-loop server answers every request, handles errors, and uses no CPU while its connections are idle.
 #[test]
-fn part_b_the_server_with_poll_answers() {
+fn part_b_event_loop_server_answers_every_request() {
     answers(Model::Poll);
     rejects_an_oversized_frame(Model::Poll);
     check_that_a_failed_write_ends_the_connection();
@@ -311,7 +311,7 @@ fn check_that_a_failed_write_ends_the_connection() {
 
 /// The async server answers every request on a connection.
 #[test]
-fn part_b_the_async_server_answers() {
+fn part_b_async_server_answers_every_request() {
     answers(Model::Async);
     rejects_an_oversized_frame(Model::Async);
 }
@@ -320,7 +320,7 @@ fn part_b_the_async_server_answers() {
 ///
 /// The client sends one request byte by byte and then 100 at once, half-closes, and reads the replies.
 #[test]
-fn part_b_however_requests_are_cut_each_is_answered_once_in_order() {
+fn part_b_split_and_pipelined_requests_are_answered_in_order() {
     for model in Model::ALL {
         let server = TestServer::start(model, Settings::default());
         let mut peer = server.connect();
@@ -419,7 +419,7 @@ fn check_that_long_replies_arrive_whole(model: Model) {
 
 /// A client marks its last request with EOF. It gets the reply only if it keeps its receiving side open.
 #[test]
-fn part_b_half_closed_is_not_closed() {
+fn part_b_client_gets_its_reply_after_a_half_close() {
     // Returns what the client receives from a server that replies only after EOF.
     let answer_after = |end: fn(&TcpStream) -> io::Result<()>| {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -476,7 +476,7 @@ fn check_that_unsent_bytes_survive_a_half_close(model: Model) {
 
 /// Head-of-line blocking: the second client stays in the backlog until the stalled first one disconnects.
 #[test]
-fn part_b_in_the_iterative_server_one_stalled_client_keeps_everybody_waiting() {
+fn part_b_stalled_client_blocks_the_iterative_server() {
     let server = TestServer::start(Model::Iterative, Settings::default());
     let first = stalled(&server);
     let mut second = server.connect();
@@ -501,7 +501,7 @@ fn part_b_in_the_iterative_server_one_stalled_client_keeps_everybody_waiting() {
 
 /// 50 stalled clients delay no other client, and are served when they continue.
 #[test]
-fn part_b_in_the_other_models_nobody_waits_for_stalled_clients() {
+fn part_b_stalled_clients_do_not_block_concurrent_servers() {
     for model in CONCURRENT_MODELS {
         let server = TestServer::start(model, Settings::default());
         let stalled: Vec<Peer> = (0..50).map(|_| stalled(&server)).collect();
@@ -520,7 +520,7 @@ fn part_b_in_the_other_models_nobody_waits_for_stalled_clients() {
 /// A client keeps sending requests and never reads. The server must apply backpressure instead of buffering
 /// replies without bound, and must keep serving other clients.
 #[test]
-fn part_b_a_client_that_does_not_read_is_not_read_from() {
+fn part_b_server_applies_backpressure_if_client_does_not_read() {
     for model in CONCURRENT_MODELS {
         let server = TestServer::start_with_small_buffers(model);
         let mut greedy = server.connect_with_small_buffers();
@@ -603,7 +603,7 @@ fn check_that_a_lingering_connection_reads_and_writes() {
 
 /// One client sends nothing, and another sends half a request. Both must hit the idle timeout.
 #[test]
-fn part_b_a_silent_client_is_closed() {
+fn part_b_idle_connection_is_closed_after_the_timeout() {
     for model in Model::ALL {
         let timeout = Duration::from_millis(50);
         let server = TestServer::start(model, Settings { patience: timeout, ..Settings::default() });
@@ -753,7 +753,7 @@ const UNUSED_LOOPBACK: Ipv4Addr =
 /// A connection that the server closed first stays in `TIME_WAIT` for a minute. Without `SO_REUSEADDR`, a
 /// restarted server cannot bind the port during that time.
 #[test]
-fn part_b_a_server_can_start_again_at_once() {
+fn part_b_restarted_server_binds_its_port_despite_time_wait() {
     let naive = |address: SocketAddr| {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         let listening = socket.bind(&address.into()).and_then(|()| socket.listen(1));

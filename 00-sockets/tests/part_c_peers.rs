@@ -101,7 +101,7 @@ fn receive_datagram(rule: &str, socket: &UdpSocket, buffer: &mut [u8]) -> (usize
 /// later write fails with `EPIPE`. In C, it also raises `SIGPIPE`, which kills the process by default; Rust
 /// ignores that signal.
 #[test]
-fn part_c_a_write_that_succeeds_says_nothing() {
+fn part_c_client_reports_closed_and_broken_connections() {
     let listener = TcpListener::bind(any_port()).unwrap();
     let mut stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     stream.set_write_timeout(Some(TEST_TIMEOUT)).unwrap();
@@ -197,7 +197,7 @@ fn check_that_every_reply_frame_counts(listener: &TcpListener) {
 
 /// The client tries every address of a name. A refused connection and an unknown host name each produce a clear error.
 #[test]
-fn part_c_nobody_listens() {
+fn part_c_client_tries_each_address_and_reports_connect_errors() {
     let (_held, address) = closed_port();
     let rule = "a refused connection is reported as Unreachable, with the address that was tried";
     let connected =
@@ -315,7 +315,7 @@ fn repeat_test_with_two_addresses() {
 ///
 /// The connection is established, but the server never replies.
 #[test]
-fn part_c_a_silent_server_is_not_waited_for_for_ever() {
+fn part_c_client_times_out_if_the_server_never_replies() {
     let listener = TcpListener::bind(any_port()).unwrap();
     let port = listener.local_addr().unwrap().port();
     let connected = Client::connect(LOCALHOST, port, SHORT_TIMEOUT);
@@ -338,7 +338,7 @@ fn pause_within(timeout: Duration) -> Duration {
 ///
 /// The server announces 1024 bytes and then sends them slowly, so that no single read times out.
 #[test]
-fn part_c_an_answer_has_one_bound_however_its_bytes_come() {
+fn part_c_deadline_expires_even_if_the_reply_trickles_in() {
     let timeout = Duration::from_millis(400);
     let pause = pause_within(timeout);
     let listener = TcpListener::bind(any_port()).unwrap();
@@ -418,7 +418,7 @@ fn check_that_an_expired_deadline_is_an_error() {
 ///
 /// The server uses another protocol, sends an unknown kind of reply, or truncates its reply.
 #[test]
-fn part_c_a_server_that_speaks_something_else_is_told_from_ours() {
+fn part_c_client_rejects_malformed_replies() {
     for (response, expected_text) in [
         (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "1213486160 bytes"),
         (&[0, 0, 0, 1, 9], "a reply of kind 09"),
@@ -493,7 +493,7 @@ fn check_the_shortest_and_the_longest_frame() {
 /// timeout then blocks for two minutes.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: other systems handle a full backlog differently")]
-fn part_c_a_full_backlog_answers_nothing() {
+fn part_c_connect_times_out_if_the_backlog_is_full() {
     let listener = listen(any_port(), 1).unwrap();
     let port = listener.local_addr().unwrap().port();
     // The kernel completes the handshake, so clients in the backlog are connected before `accept`.
@@ -523,7 +523,7 @@ fn send_256_kib(peer: &mut Peer) {
 
 /// The client announces 4 GiB and sends 512 KiB. It must still be able to read the error reply.
 #[test]
-fn part_c_a_hostile_client_is_told_and_closed() {
+fn part_c_oversized_request_gets_an_error_reply_before_close() {
     for model in Model::ALL {
         let server = TestServer::start(model, Settings::default());
         let mut peer = server.connect();
@@ -560,7 +560,7 @@ fn part_c_a_hostile_client_is_told_and_closed() {
 
 /// A rejected client keeps sending an occasional byte. That must not extend the lingering close.
 #[test]
-fn part_c_a_client_that_is_refused_is_not_held_for_ever() {
+fn part_c_lingering_close_has_a_deadline() {
     for model in Model::ALL {
         let timeout = Duration::from_millis(300);
         let settings = Settings { patience: timeout, ..Settings::default() };
@@ -611,7 +611,7 @@ fn check_that_a_lingering_close_reads_a_bounded_amount() {
 
 /// An invalid payload in a valid frame gets an error reply, and the connection stays usable.
 #[test]
-fn part_c_a_malformed_request_costs_one_answer() {
+fn part_c_malformed_request_gets_an_error_and_session_continues() {
     for model in Model::ALL {
         let server = TestServer::start(model, Settings::default());
         let mut peer = server.connect();
@@ -630,7 +630,7 @@ fn part_c_a_malformed_request_costs_one_answer() {
 ///
 /// A client disconnects inside a frame, either with a reset or with a normal close.
 #[test]
-fn part_c_a_client_that_vanishes_costs_nothing() {
+fn part_c_client_reset_or_eof_ends_only_its_own_session() {
     let listener = TcpListener::bind(any_port()).unwrap();
     let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     client.write_all(&request(5)[..6]).unwrap();
@@ -661,7 +661,7 @@ fn part_c_a_client_that_vanishes_costs_nothing() {
 
 /// A datagram's whole length is counted, and one without a sequence number is rejected.
 #[test]
-fn part_c_a_datagram_is_counted_whole() {
+fn part_c_datagram_reply_counts_the_whole_request_length() {
     let mut counter = Counter::default();
     let counted = counter.count(&datagram::request(0x0102_0304, 100));
     let first = Counted { sequence: 0x0102_0304, length: 100, total: 100 };
@@ -701,7 +701,7 @@ fn part_c_a_datagram_is_counted_whole() {
 
 /// The OS silently truncates a datagram that does not fit in the receive buffer.
 #[test]
-fn part_c_a_datagram_that_does_not_fit_is_cut_off_without_a_word() {
+fn part_c_os_truncates_a_datagram_larger_than_the_buffer() {
     let sender = UdpSocket::bind(any_port()).unwrap();
     let receiver = UdpSocket::bind(any_port()).unwrap();
     receiver.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
@@ -719,7 +719,7 @@ fn part_c_a_datagram_that_does_not_fit_is_cut_off_without_a_word() {
 /// later request, two correct replies and garbage. The test does not depend on how often the client retransmits
 /// meanwhile.
 #[test]
-fn part_c_a_lost_datagram_is_sent_again_and_a_late_answer_is_ignored() {
+fn part_c_udp_client_retransmits_and_ignores_stale_replies() {
     // These checks come first, because the script below cannot tell why a client has retransmitted too often.
     check_that_ignored_datagrams_do_not_change_the_wait("stale replies", |reply| {
         Counted { sequence: reply.sequence.wrapping_sub(1), ..reply }.to_bytes().to_vec()
@@ -930,7 +930,7 @@ fn runnable_time() -> Duration {
 
 /// The UDP client falls back to the next address, and gives up after a bounded number of attempts.
 #[test]
-fn part_c_a_server_of_datagrams_that_is_not_there_is_noticed() {
+fn part_c_udp_client_gives_up_on_an_unreachable_server() {
     let silent = UdpSocket::bind(any_port()).unwrap();
     let port = silent.local_addr().unwrap().port();
     // A timeout of 1 ns has expired before the client can start to wait, so even many attempts take no time.

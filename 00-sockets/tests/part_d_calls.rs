@@ -12,7 +12,7 @@ use simnet::solo::Sent;
 use simnet::swarm::NetworkConditions;
 use simnet::{Campaign, Chance, Delay, DiskOutcome, Judgement, NodeId, Observe, Sim, Solo, Trial, this_test};
 use sockets::rpc::call::{LONGEST_TEXT, dispatch};
-use sockets::rpc::rules::{ANSWERED, judge_history, situation};
+use sockets::rpc::rules::{ANSWERED, coverage_goal, judge_history};
 use sockets::rpc::setup::{Roles, Scene, all_done};
 use sockets::rpc::{
     Answer, Call, Client, Message, Node, Output, Registry, RequestId, Semantics, Server, View,
@@ -65,7 +65,7 @@ fn server(semantics: Semantics) -> Solo<Node> {
 
 /// Calls survive marshaling and unmarshaling.
 #[test]
-fn part_d_calls_and_answers_survive_the_wire() {
+fn part_d_calls_and_answers_survive_a_marshaling_round_trip() {
     let calls = [
         (Call::Get { key: "k".into() }, &[1, 0, 1, b'k'][..]),
         (Call::Put { key: String::new(), value: "é".into() }, &[2, 0, 0, 0, 2, 0xC3, 0xA9]),
@@ -139,7 +139,7 @@ fn assorted_calls() -> Vec<Call> {
 
 /// Anyone can send the server a datagram, so the skeleton must handle arbitrary bytes.
 #[test]
-fn part_d_what_is_no_call_is_refused_and_changes_nothing() {
+fn part_d_skeleton_rejects_malformed_calls_without_effect() {
     let mut registry = Registry::default();
     registry.put("k", "v");
     let before = registry.clone();
@@ -205,7 +205,7 @@ fn expect_refused(description: &str, bytes: &[u8]) {
 
 /// Serial number arithmetic: 0 follows 65535, and is newer.
 #[test]
-fn part_d_numbers_come_round() {
+fn part_d_request_ids_compare_correctly_across_wraparound() {
     expect("next increments the request ID", RequestId(8), RequestId(7).next());
     expect("next wraps from 65535 to 0", RequestId(0), RequestId(u16::MAX).next());
     for id in 0..u16::MAX {
@@ -238,7 +238,7 @@ fn part_d_numbers_come_round() {
 
 /// The reply is lost and the client retransmits, so an at-least-once server executes the call twice.
 #[test]
-fn part_d_at_least_once_carries_out_what_arrives() {
+fn part_d_at_least_once_executes_duplicate_requests() {
     let mut server = server(Semantics::AtLeastOnce);
     server.receive(CLIENT, request(1, append("x")));
     server.receive(CLIENT, request(1, append("x")));
@@ -254,7 +254,7 @@ fn part_d_at_least_once_carries_out_what_arrives() {
 
 /// A put is idempotent, but a late duplicate can still overwrite a newer value.
 #[test]
-fn part_d_an_idempotent_call_is_not_safe_from_late_copies() {
+fn part_d_late_duplicate_of_idempotent_call_undoes_newer_write() {
     let put = |value: &str| Call::Put { key: "k".into(), value: value.into() }.to_bytes();
     for (semantics, left) in [(Semantics::AtLeastOnce, "old"), (Semantics::AtMostOnce, "new")] {
         let mut server = server(semantics);
@@ -279,7 +279,7 @@ fn outgoing(sent: Vec<Sent<Message>>) -> Vec<Outgoing> {
 
 /// At-most-once: a duplicate gets the same answer, an older request gets none, and clients are independent.
 #[test]
-fn part_d_a_copy_gets_the_same_answer_and_is_not_carried_out() {
+fn part_d_at_most_once_answers_duplicates_without_executing() {
     let mut server = server(Semantics::AtMostOnce);
     let answer = vec![Outgoing { to: CLIENT, message: reply(1, Answer::Length(1)) }];
     let first = outgoing(server.receive(CLIENT, request(1, append("x"))));
@@ -351,7 +351,7 @@ fn check_duplicates_across_the_wraparound() {
 
 /// The server's properties hold across a crash, even one that directly follows a reply.
 #[test]
-fn part_d_an_answer_leaves_when_its_call_is_durable() {
+fn part_d_server_syncs_a_call_before_it_replies() {
     let mut server = server(Semantics::AtMostOnce);
     server.receive(CLIENT, request(1, append("x")));
     server.crash_and_restart(DiskOutcome::LoseUnsynced);
@@ -594,7 +594,7 @@ fn ids(sent: &[Sent<Message>]) -> Vec<RequestId> {
 
 /// The client retransmits until it is answered, and accepts only the matching reply.
 #[test]
-fn part_d_a_client_asks_until_it_is_answered_and_no_longer() {
+fn part_d_client_retransmits_until_it_is_answered() {
     let (mut client, first) = client(2);
     expect("the client sends its first request at startup", vec![RequestId(1)], ids(&first));
     let outputs = client.take_outputs();
@@ -734,7 +734,7 @@ fn check_that_a_malformed_answer_completes_its_call(answer: Vec<u8>) {
 
 /// The client neither reuses a request ID nor repeats a call after a crash.
 #[test]
-fn part_d_a_client_never_uses_a_number_twice() {
+fn part_d_client_never_reuses_a_request_id_after_a_crash() {
     check_crashes_between_events();
     check_crashes_right_after_a_request();
 }
@@ -809,7 +809,7 @@ fn expect_next_call(crash: &str, sent: Vec<Sent<Message>>, call: &Call, abandone
 /// Under the same loss and duplication, at-least-once semantics corrupts the registry and at-most-once does
 /// not.
 #[test]
-fn part_d_the_difference_shows_in_the_registry() {
+fn part_d_duplicates_break_at_least_once_but_not_at_most_once() {
     let weather = NetworkConditions {
         loss: Chance::percent(20),
         duplication: Chance::percent(20),
@@ -859,7 +859,7 @@ fn part_d_the_difference_shows_in_the_registry() {
 ///
 /// The client makes more calls than there are request IDs, under loss, duplication and reordering.
 #[test]
-fn part_d_seventy_thousand_calls_are_carried_out_once() {
+fn part_d_calls_execute_once_across_request_id_wraparound() {
     let mut case = Scene::fault_free(Roles { clients: 1, calls: 70_000, keys: 1_000, ..Roles::default() });
     case.storm.weather = NetworkConditions {
         loss: Chance::percent(5),
@@ -884,7 +884,7 @@ fn part_d_seventy_thousand_calls_are_carried_out_once() {
 /// 2,000 seeds of network faults with 1 to 3 clients: invariants 1 to 4 hold.
 #[test]
 fn part_d_calls_survive_any_weather() {
-    let reached = [situation::COPY, situation::OLD_COPY, situation::STALE_ANSWER];
+    let reached = [coverage_goal::COPY, coverage_goal::OLD_COPY, coverage_goal::STALE_ANSWER];
     Campaign::new(this_test!())
         .seeds(2_000)
         .reaching(&reached)
@@ -897,7 +897,7 @@ fn part_d_calls_survive_any_weather() {
 fn part_d_calls_survive_any_storm_with_crashes() {
     Campaign::new(this_test!())
         .seeds(2_000)
-        .reaching(&[situation::COPY, situation::COPY_AFTER_CRASH])
+        .reaching(&[coverage_goal::COPY, coverage_goal::COPY_AFTER_CRASH])
         .firing(&["crash", "crash_amid", "disk_unsynced_lost"])
         .run(|trial| Scene::from_seed(trial.seed, true).check_safety_and_liveness(trial));
 }

@@ -26,7 +26,7 @@ pub const HISTORY: &str = "(3) linearizability: calls appear to execute one at a
 pub const ANSWERED: &str = "(4) once faults have ended, every call is answered";
 
 /// Coverage goals: events that a campaign must reach to show that it exercises duplicate detection.
-pub mod situation {
+pub mod coverage_goal {
     /// The server receives a request that it has received before.
     pub const COPY: &str = "the server receives a duplicate request";
     /// The server receives a client's requests out of order.
@@ -195,9 +195,9 @@ impl Invariants {
     fn request_arrived(&mut self, client: NodeId, id: RequestId, coverage: &mut Coverage) {
         let earlier_arrival = self.arrived.insert((client, id.0), self.incarnation);
         if let Some(incarnation) = earlier_arrival {
-            coverage.reach(situation::COPY);
+            coverage.reach(coverage_goal::COPY);
             if incarnation < self.incarnation {
-                coverage.reach(situation::COPY_AFTER_CRASH);
+                coverage.reach(coverage_goal::COPY_AFTER_CRASH);
             }
         }
 
@@ -206,7 +206,7 @@ impl Invariants {
         let newest = self.newest.entry(client).or_insert(id.0);
         let behind = newest.wrapping_sub(id.0);
         if behind != 0 && behind < 1 << 15 {
-            coverage.reach(situation::OLD_COPY);
+            coverage.reach(coverage_goal::OLD_COPY);
         } else {
             *newest = id.0;
         }
@@ -248,7 +248,7 @@ impl Invariants {
                 if let Some(View::Client { open, .. }) = nodes.process(*to).map(Observe::view)
                     && open != Some(*id)
                 {
-                    coverage.reach(situation::STALE_ANSWER);
+                    coverage.reach(coverage_goal::STALE_ANSWER);
                 }
             }
             MonitorEvent::Output { node, output: Output::Called(call) } => {

@@ -172,7 +172,7 @@ impl Setup for Roles {
         }
     }
 
-    fn patience(&self) -> Duration {
+    fn liveness_timeout(&self) -> Duration {
         let per_call = Duration::from(self.patience) + Duration::from_millis(100);
         per_call * (2 + self.calls)
     }

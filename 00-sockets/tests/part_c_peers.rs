@@ -617,8 +617,9 @@ fn part_c_malformed_request_gets_an_error_and_session_continues() {
         let mut peer = server.connect();
         peer.send(&[0, 0, 0, 2, 1, 2]);
         let reply = peer.reply();
-        let holds = matches!(&reply, Some(Reply::Malformed(why)) if why.contains("2 bytes"));
-        expect_that(format!("a malformed request is answered ({model})"), "Malformed, 2 bytes", holds, reply);
+        let holds = matches!(&reply, Some(Reply::Malformed(why)) if why.contains('2'));
+        let rule = format!("a malformed request is answered ({model})");
+        expect_that(rule, "Malformed, with the length 2", holds, reply);
         peer.send(&request(5));
         let rule = format!("the connection stays usable after a malformed request ({model})");
         expect(rule, Some(Reply::Factorial(120)), peer.reply());

@@ -1,6 +1,7 @@
 //! Part F: the middleware without sockets. First its components one by one, then whole runs in the
 //! simulation.
 
+use simnet::lab::TestCase;
 use simnet::random::Purpose;
 use simnet::rule::{expect, expect_that};
 use simnet::{Campaign, NodeId, Random, Sim, Trial, this_test};
@@ -18,7 +19,7 @@ use zmq::middleware::node::Node;
 use zmq::middleware::outgoing::Outgoing;
 use zmq::middleware::participant::{AnyApplication, Identity, Participant};
 use zmq::middleware::rules::{ENDED, coverage_goal};
-use zmq::middleware::setup::{Roles, Scene, all_over};
+use zmq::middleware::setup::{Roles, all_over};
 use zmq::middleware::stub::Stub;
 use zmq::middleware::topic::Topic;
 use zmq::middleware::turn::{Effect, Event, Output, Timer, Turn};
@@ -1248,9 +1249,9 @@ fn fault_free_run(trial: &Trial, dissemination: Dissemination) -> Sim<Node> {
     let publisher_topics = if trial.seed.is_multiple_of(2) { 9 } else { 3 };
     let frequency = "500".parse().expect("a frequency");
     let roles = Roles { dissemination, publisher_topics, publishers: 3, frequency, ..Roles::default() };
-    let case = Scene::fault_free(roles);
+    let case = TestCase::fault_free(roles);
     let mut sim = case.begin(trial);
-    sim.must_reach(ENDED, Duration::from_secs(5), |sim| all_over(sim, &case.roles));
+    sim.must_reach(ENDED, Duration::from_secs(5), |sim| all_over(sim, &case.setup));
     case.judge(&mut sim);
     sim
 }
@@ -1287,7 +1288,7 @@ fn part_f_the_middleware_survives_any_weather() {
         .seeds(1_000)
         .reaching(&reached)
         .firing(&["drop", "duplicate", "partition", "replay"])
-        .run(|trial| Scene::from_seed(trial.seed).check_safety_and_liveness(trial));
+        .run(|trial| TestCase::<Roles>::from_seed(trial.seed).check_safety_and_liveness(trial));
 }
 
 /// With one topic each, the subscriber's topic usually has no publisher. It must then finish immediately.
@@ -1301,9 +1302,9 @@ fn part_f_a_subscriber_to_nothing_is_released_too() {
             subscriber_topics: 1,
             ..Roles::default()
         };
-        let case = Scene::fault_free(roles);
+        let case = TestCase::fault_free(roles);
         let mut sim = case.begin(trial);
-        sim.must_reach(ENDED, Duration::from_secs(5), |sim| all_over(sim, &case.roles));
+        sim.must_reach(ENDED, Duration::from_secs(5), |sim| all_over(sim, &case.setup));
         let reported = sim.outputs().iter().filter(|reported| reported.node == NodeId(2));
         let heard =
             reported.filter(|reported| matches!(reported.output, Output::Heard { missed: 0, .. })).count();

@@ -10,13 +10,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, TestCase, facts, in_range};
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
-use simnet::random::Purpose;
-use simnet::swarm::{Storm, Swarm};
+use simnet::swarm::Swarm;
 use simnet::text::plural;
 use simnet::trace::Name;
-use simnet::{Cluster, Judgement, NodeId, Random, RandomSource, Sim, Trial};
+use simnet::{Cluster, Judgement, NodeId, Random, RandomSource, Sim};
 use std::fmt;
 use std::time::Duration;
 
@@ -257,53 +256,6 @@ impl Setup for Roles {
             Node::Server(server) => server.carried_out <= u64::from(self.clients * self.calls) + 1,
             Node::Client(_) => true,
         }
-    }
-}
-
-/// A [`TestCase`] for the tests of Part D: a cluster and the faults that it experiences.
-#[derive(Clone, Debug)]
-pub struct Scene {
-    /// The nodes and their workload.
-    pub roles: Roles,
-    /// The network conditions and the fault schedule.
-    pub storm: Storm,
-    /// How long faults are injected or, for a fault-free run, its time limit.
-    pub length: Duration,
-}
-
-impl Scene {
-    /// Generates the test case for `seed`. Nodes crash only if `crashes` is set.
-    pub fn from_seed(seed: u64, crashes: bool) -> Self {
-        let TestCase { setup: roles, storm, length } = if crashes {
-            TestCase::from_seed(seed)
-        } else {
-            let mut random = Random::new(seed, Purpose::Swarm);
-            let roles = Roles::draw(&mut random);
-            let length = Duration::from_millis(*random.pick(&[100, 300, 600]));
-            let swarm = Swarm { crashing: Vec::new(), ..roles.swarm() };
-            TestCase::in_a_storm_of(&swarm, roles, length, &mut random)
-        };
-        Scene { roles, storm, length }
-    }
-
-    /// Creates a test case without faults.
-    pub fn fault_free(roles: Roles) -> Self {
-        Scene { roles, storm: Storm::fault_free(), length: Duration::from_secs(60) }
-    }
-
-    pub(crate) fn test_case(&self) -> TestCase<Roles> {
-        TestCase { setup: self.roles.clone(), storm: self.storm.clone(), length: self.length }
-    }
-
-    /// Creates the simulation without running it. Safety is checked only with at-most-once semantics.
-    pub fn begin(&self, trial: &Trial) -> Sim<Node> {
-        self.test_case().begin(trial)
-    }
-
-    /// Runs the simulation with random faults, and then a fault-free phase in which every call must be
-    /// answered.
-    pub fn check_safety_and_liveness(&self, trial: &Trial) -> Sim<Node> {
-        self.test_case().check_safety_and_liveness(trial)
     }
 }
 

@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 use simnet::checked::{Duplicates, Question};
 use simnet::delay::Micros;
 use simnet::lab::operations::{Cadence, Logger};
-use simnet::lab::{Bounds, Outputs, Progress, Setup, TestCase, facts, in_range};
+use simnet::lab::{Bounds, Outputs, Progress, Setup, facts, in_range};
 use simnet::local::transport::TransportKind;
 use simnet::monitor::Judgement;
 use simnet::report::percentile;
@@ -25,7 +25,7 @@ use simnet::sim::TimedOutput;
 use simnet::swarm::{Storm, Swarm};
 use simnet::text::plural;
 use simnet::trace::Name;
-use simnet::{Cluster, NodeId, Observe, Random, RandomSource, Sim, Trial};
+use simnet::{Cluster, NodeId, Observe, Random, RandomSource, Sim};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
@@ -359,55 +359,6 @@ impl Setup for Roles {
         Question::new(&self.cluster_of(ParticipantNode::without_choices), self.rules())
             .with_duplicates(bounds.duplicates)
             .with_order(bounds.order)
-    }
-}
-
-/// A [`TestCase`] of the middleware, in the form that the graded tests use.
-#[derive(Clone, Debug)]
-pub struct Scene {
-    /// The nodes and their workload.
-    pub roles: Roles,
-    /// The network conditions and the faults.
-    pub storm: Storm,
-    /// How long faults are injected or, for a fault-free run, its time limit.
-    pub length: Duration,
-}
-
-impl From<TestCase<Roles>> for Scene {
-    fn from(TestCase { setup: roles, storm, length }: TestCase<Roles>) -> Self {
-        Scene { roles, storm, length }
-    }
-}
-
-impl Scene {
-    pub(crate) fn test_case(&self) -> TestCase<Roles> {
-        TestCase { setup: self.roles.clone(), storm: self.storm.clone(), length: self.length }
-    }
-
-    /// Generates the test case for `seed`.
-    pub fn from_seed(seed: u64) -> Self {
-        TestCase::from_seed(seed).into()
-    }
-
-    /// Returns a test case in which the network loses nothing.
-    pub fn fault_free(roles: Roles) -> Self {
-        TestCase::fault_free(roles).into()
-    }
-
-    /// Creates the simulation for this test case, with the invariants attached.
-    pub fn begin(&self, trial: &Trial) -> Sim<Node> {
-        self.test_case().begin(trial)
-    }
-
-    /// Runs the simulation with random faults, and then a fault-free phase in which every participant must
-    /// finish.
-    pub fn check_safety_and_liveness(&self, trial: &Trial) -> Sim<Node> {
-        self.test_case().check_safety_and_liveness(trial)
-    }
-
-    /// Checks invariant F5 (no subscriber misses a sample) after a run, if the network lost nothing.
-    pub fn judge(&self, sim: &mut Sim<Node>) {
-        self.test_case().judge(sim);
     }
 }
 

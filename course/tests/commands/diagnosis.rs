@@ -185,7 +185,7 @@ fn failure_of_lab_00s_server_does_not_mention_its_client() {
         with_saved_failures("00-sockets", &["part_d_at_most_once_answers_duplicates_without_executing"]);
 
     let next = course_in(root.path(), &["next", "00"]);
-    next.expect(0, &["  1. handle a request that may be a duplicate: 00-sockets/src/rpc/server.rs:"]);
+    next.expect(0, &["  1. the RPC server: 00-sockets/src/rpc/server.rs"]);
     assert_lacks(&next.stdout, &["client.rs", "look at"]);
 }
 

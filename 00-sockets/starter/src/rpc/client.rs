@@ -21,8 +21,8 @@
 //!
 //! - Request IDs are consecutive, except that the client may skip some after a crash.
 //! - The client outputs [`Output::Called`] before a call's first request, and [`Output::Answered`] before the next
-//!   call begins. An answer that cannot be unmarshaled counts as [`Answer::Refused`]. The provided code outputs
-//!   `Finished`.
+//!   call begins. An answer that cannot be unmarshaled counts as [`Answer::Refused`], with any text. The provided code
+//!   outputs `Finished`.
 //! - An event causes at most one request, and a call begins as soon as the properties allow.
 //! - While a call is in flight, [`Timer::Resend`] is due `timeout` after its latest request, and no retransmission
 //!   is sent earlier. Otherwise the timer is not set.

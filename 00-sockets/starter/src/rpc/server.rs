@@ -15,7 +15,7 @@
 //! With [`Semantics::AtMostOnce`]:
 //!
 //! 3. **At most once.** A call is executed at most once, and never after a later call of the same client.
-//!    Otherwise a delayed request could overwrite a newer value.
+//!    Otherwise a delayed request could overwrite a newer value. An execution that a crash has undone does not count.
 //! 4. **One answer.** All replies to a call are equal, because the client may receive any one of them.
 //!
 //! With [`Semantics::AtLeastOnce`], which exists to show what goes wrong without properties 3 and 4:
@@ -29,7 +29,8 @@
 //! - A request gets a reply only if property 1 or 5 demands one.
 //!
 //! Try to keep the work per call and the memory per client constant. One test makes 70,000 calls on 1,000 keys
-//! within a time limit, and is about ten times slower if each call stores the whole registry.
+//! within a time limit, and is about ten times slower if each call stores the whole registry. The disk's usage may
+//! grow with the number of calls.
 
 use super::call::dispatch;
 use super::node::{Ctx, Message};

@@ -602,7 +602,10 @@ fn part_a_votes_of_an_earlier_election_do_not_count() {
         member.receive(NodeId(1), vote(Term(term), poll));
         let is_adopted = status(&member).term == 7;
         expect_that("the term of a grant is never adopted", "term 1", !is_adopted, role(&member));
-        let rule = format!("{:?} does not count in the PreVote round for term 2", vote(Term(term), poll));
+        let rule = format!(
+            "another round's grant does not count in the PreVote round for term 2 ({:?})",
+            vote(Term(term), poll)
+        );
         expect(rule, "pre-candidate in term 1", &*role(&member));
     }
     member.receive(NodeId(1), vote(Term(2), Poll::Pre));

@@ -131,7 +131,7 @@ fn check_reads_need_a_majority_of_any_size() {
         let request = sent.clone();
         for node in 1..enough {
             expect_value(
-                format!("a read waits while only {node} of {voters} voters have confirmed it"),
+                format!("a read waits until a majority has confirmed it ({node} of {voters} voters have)"),
                 "answered",
                 vec![],
                 answered(&sent),

@@ -38,8 +38,8 @@ fn expect_batches(rule: &str, deliveries: &[Delivery], requests: &[Received]) ->
         sizes.iter().all(|size| *size <= MAX_BATCH),
         "rule broken: a request has at most MAX_BATCH points\n  expected: at most {MAX_BATCH} points in each\n  got: requests with {sizes:?} points"
     );
-    expect(&format!("{rule} (the number of requests)"), deliveries.len().div_ceil(MAX_BATCH), sizes.len());
     expect("each point is sent once (the number of points)", deliveries.len(), sizes.iter().sum::<usize>());
+    expect(&format!("{rule} (the number of requests)"), deliveries.len().div_ceil(MAX_BATCH), sizes.len());
 
     let sent = requests.iter().flat_map(|request| request.body.split_inclusive('\n'));
     for (delivery, sent) in deliveries.iter().zip(sent) {
@@ -167,9 +167,9 @@ async fn practical_write_counts_a_failed_batch_and_continues() {
         let server = Server::start([failure.clone(), ACCEPT]);
         let outcome = write_in_time(&database(&server.url()), &run).await;
 
-        let rule = format!("after {failure:?}, the next batch is sent instead of the failed one");
+        let rule = format!("after a failure, the next batch is sent instead of the failed one ({failure:?})");
         let sizes = expect_batches(&rule, &run, &server.all_requests());
-        let rule = format!("after {failure:?}, only the points of that request count as failed");
+        let rule = format!("only the points of a failed request count as failed ({failure:?})");
         expect_failures(&rule, sizes[1], sizes[0], outcome);
     }
 

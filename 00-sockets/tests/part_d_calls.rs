@@ -1,10 +1,12 @@
 //! Part D: at-least-once and at-most-once RPC over a network that loses, duplicates and delays messages.
 
 mod crash_points;
+mod server_model;
 
 use crash_points::CrashPoints;
 use proptest::prelude::*;
 use proptest::sample::select;
+use server_model::Model;
 use simnet::campaign::TestId;
 use simnet::fault::{Fault, Plan};
 use simnet::lab::{Setup, TestCase};
@@ -452,45 +454,6 @@ struct SentCall {
 impl SentCall {
     fn id(&self) -> u16 {
         self.number as u16
-    }
-}
-
-/// A server that never crashes, and whose request IDs never wrap around.
-struct Model {
-    semantics: Semantics,
-    registry: Registry,
-    executions: u64,
-    table: BTreeMap<NodeId, LatestCall>,
-}
-
-/// The latest call that the model has executed for a client.
-struct LatestCall {
-    number: u32,
-    answer: Answer,
-}
-
-impl Model {
-    /// Returns the answer to a request, or `None` if the request is ignored.
-    fn request(&mut self, client: NodeId, sent: &SentCall) -> Option<Answer> {
-        if self.semantics == Semantics::AtMostOnce
-            && let Some(latest) = self.table.get(&client)
-        {
-            if sent.number == latest.number {
-                return Some(latest.answer.clone());
-            }
-            if sent.number < latest.number {
-                return None;
-            }
-        }
-
-        let answer = self.registry.execute(&sent.call);
-        self.executions += 1;
-        self.table.insert(client, LatestCall { number: sent.number, answer: answer.clone() });
-        Some(answer)
-    }
-
-    fn view(&self) -> View {
-        View::Server { registry: self.registry.clone(), carried_out: self.executions }
     }
 }
 

@@ -1,10 +1,12 @@
 //! Part C: the iterative lookup. The tests supply the replies themselves, without a simulated network.
 
+mod lookup_model;
 mod network;
 
 use kademlia::lookup::{Candidate, Lookup, Standing};
 use kademlia::table::Table;
 use kademlia::{Contact, Id, Message};
+use lookup_model::Model;
 use network::{
     HOUR, contact, expect_contacts, expect_labeled, expect_step, generator, id, introduce, k_closest,
     node_of, peer, random_contacts, replies, settings,
@@ -230,70 +232,6 @@ fn part_c_lookup_ends_when_the_k_nearest_have_answered() {
     lookup.to_ask();
     lookup.failed(near(10).id);
     expect_over("a lookup whose candidates have all failed is complete", true, &lookup);
-}
-
-/// A model of a lookup. The node at address n is at distance n from the target, so node 0 has the target's id.
-struct Model {
-    k: usize,
-    alpha: usize,
-    candidates: BTreeMap<NodeId, Candidate>,
-    without_progress: usize,
-}
-
-impl Model {
-    fn add(&mut self, contacts: &[Contact], hop: u8) {
-        for &contact in contacts {
-            let candidate = Candidate { contact, standing: Standing::Unasked, hop };
-            self.candidates.entry(node_of(contact)).or_insert(candidate);
-        }
-    }
-
-    fn set(&mut self, contact: Contact, standing: Standing) {
-        self.candidates.get_mut(&node_of(contact)).expect("the contact is a candidate").standing = standing;
-    }
-
-    /// Returns the candidates that are in one of the states `standings`, closest first.
-    fn in_states(&self, standings: &[Standing]) -> Vec<Candidate> {
-        self.candidates
-            .values()
-            .filter(|candidate| standings.contains(&candidate.standing))
-            .cloned()
-            .collect()
-    }
-
-    /// Returns those of the k closest candidates that have not failed whose reply is still missing.
-    fn awaited(&self) -> Vec<Candidate> {
-        let mut awaited =
-            self.in_states(&[Standing::Unasked, Standing::Asked, Standing::Slow, Standing::Answered]);
-        awaited.truncate(self.k);
-        awaited.retain(|candidate| candidate.standing != Standing::Answered);
-        awaited
-    }
-
-    fn query(&mut self) -> Vec<Contact> {
-        let limit = if self.without_progress >= self.alpha { self.k } else { self.alpha };
-        let mut queried = Vec::new();
-        for Candidate { contact, standing, .. } in self.awaited() {
-            if standing == Standing::Unasked && self.in_states(&[Standing::Asked]).len() < limit {
-                self.set(contact, Standing::Asked);
-                queried.push(contact);
-            }
-        }
-        queried
-    }
-
-    fn reply(&mut self, sender: &Candidate, found: &[Contact]) {
-        let is_progress = found.iter().any(|new| self.candidates.keys().all(|old| node_of(*new) < *old));
-        self.without_progress = if is_progress { 0 } else { self.without_progress + 1 };
-        self.set(sender.contact, Standing::Answered);
-        self.add(found, sender.hop + 1);
-    }
-
-    fn describe(&self) -> String {
-        let Model { k, alpha, without_progress, .. } = self;
-        let candidates = describe_candidates(self.candidates.values());
-        format!("k = {k}, alpha = {alpha}, {without_progress} replies without progress, {candidates}")
-    }
 }
 
 /// Formats candidates, as in `candidates = [n3 Asked at hop 2]`.

@@ -281,21 +281,39 @@ impl<'a> View<'a> {
         self.chosen.as_ref().or(self.diagnosis.tasks.first())
     }
 
-    /// Returns the hint for the violated invariant or for the test, if it applies. It explains how to read a
-    /// simulated run, so it is only for an end-to-end test of written code.
-    fn hint_of_violation(&self) -> Option<&Hint> {
-        let is_written = self.hinted_task().is_none_or(|task| task.location(self.lab).written);
-        if self.chosen.is_some() || self.test.task.is_some() || !is_written {
+    /// Returns the hint that comes before the task's: that of the violated invariant, if the test has no `task`, or
+    /// else the test's own. There is none if the student has chosen a suspect, or if the test has stopped at a `todo!`.
+    fn hint_of_failure(&self) -> Option<&Hint> {
+        let failure = self.failure?;
+        if self.chosen.is_some() || self.has_stopped_at_todo(failure) {
             return None;
         }
-        let rule = self.failure?.rule.as_ref()?;
-        self.hints.of_rule(rule).or(self.hints.of_name(&self.test.name))
+
+        if self.test.task.is_none()
+            && let Some(rule) = &failure.rule
+            && let Some(hint) = self.hints.of_rule(rule)
+        {
+            return Some(hint);
+        }
+        self.hints.of_name(&self.test.name)
+    }
+
+    /// Returns whether the test has failed because of a `todo!`. One in a schema or beside a placeholder does not panic,
+    /// so only the diagnosis reveals it. A whole file may still contain others, which the test has not reached.
+    fn has_stopped_at_todo(&self, failure: &Failure) -> bool {
+        if failure.unwritten.is_some() {
+            return true;
+        }
+        match self.diagnosis.tasks.first() {
+            Some(task) => !task.is_whole_file && !task.location(self.lab).written,
+            None => false,
+        }
     }
 
     /// Says what the hint is for, as in `, for "answer a Prepare"`. The text is empty if there is no choice.
     pub fn subject_of_hint(&self) -> String {
         match self.hinted_task() {
-            Some(_) if self.has_choice() && self.hint_of_violation().is_some() => {
+            Some(_) if self.has_choice() && self.hint_of_failure().is_some() => {
                 ", for this failure".to_owned()
             }
             Some(task) if self.has_choice() => format!(", for \"{}\"", task.short_title()),
@@ -306,7 +324,7 @@ impl<'a> View<'a> {
     /// Returns the steps of the hint. The later ones also offer the known mistakes that cause such a failure.
     pub fn steps(&self) -> [String; STEPS] {
         let of_task = self.hinted_task().and_then(|task| self.hints.of_name(&task.task));
-        let hint = self.hint_of_violation().or(of_task).or(self.hints.of_name(&self.test.name));
+        let hint = self.hint_of_failure().or(of_task).or(self.hints.of_name(&self.test.name));
         let [idea, mut look, mut answer] = match hint {
             Some(hint) => hint.steps.clone(),
             None => self.steps_of_handout(),
@@ -324,7 +342,7 @@ impl<'a> View<'a> {
         let Some(failure) = self.failure.filter(|failure| failure.unwritten.is_none()) else {
             return Vec::new();
         };
-        let mut tasks: Vec<&Task> = match self.hint_of_violation() {
+        let mut tasks: Vec<&Task> = match self.hint_of_failure() {
             Some(_) => self.diagnosis.tasks.iter().collect(),
             None => self.hinted_task().into_iter().collect(),
         };

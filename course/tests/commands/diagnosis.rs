@@ -189,6 +189,33 @@ fn failure_of_lab_00s_server_does_not_mention_its_client() {
     assert_lacks(&next.stdout, &["client.rs", "look at"]);
 }
 
+/// The test has a `task`, and its saved failure names no invariant, as after a plain panic.
+#[test]
+fn hint_of_a_test_comes_before_that_of_its_task() {
+    let test = "part_c_lookup_queries_all_k_closest_when_it_makes_no_progress";
+    let root = with_saved_failures("05-kademlia", &[test]);
+    let hint_of_test = "The closest candidate is at distance 10";
+    let hint_of_task = "Trace the first figure of Part C";
+
+    course_in(root.path(), &["next", "05", "--hint"]).expect(0, &[test, hint_of_test]);
+
+    // The student chooses the task.
+    course_in(root.path(), &["hint", "05", "the iterative lookup"]).expect(0, &[hint_of_task]);
+
+    // The file has a `todo!` that the test has not reached.
+    let lookup = root.path().join("05-kademlia/src/lookup.rs");
+    let unfinished = "\nfn unfinished() {\n    todo!(\"Part C: the iterative lookup\")\n}\n";
+    files::write(&lookup, files::read(&lookup).unwrap() + unfinished).unwrap();
+    course_in(root.path(), &["next", "05", "--hint"]).expect(0, &[test, hint_of_test]);
+
+    // The test has stopped at that `todo!`.
+    let path = root.path().join("target/course/05-kademlia.json");
+    let mut results: serde_json::Value = files::read_json(&path).unwrap();
+    results["failures"][test]["unwritten"] = "Part C: the iterative lookup".into();
+    files::write(&path, results.to_string()).unwrap();
+    course_in(root.path(), &["next", "05", "--hint"]).expect(0, &[test, hint_of_task]);
+}
+
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn hint_offers_a_known_mistake_as_a_possibility_and_marks_an_old_failure() {

@@ -28,7 +28,7 @@ pub fn next_attempt(last: u64, waits_for_user: bool) -> u64 {
 /// Returns whether the sender of this delivery attempt waits until the receiving application has taken the
 /// message. At-most-once senders wait only until it is buffered.
 pub fn waits_for_user(attempt: u64) -> bool {
-    attempt % 2 == 1
+    attempt >= FIRST_ATTEMPT && attempt % 2 == 1
 }
 
 /// Returns the receiver's first answer to a delivery attempt whose message it has buffered.

@@ -77,7 +77,8 @@ The labs are built with debug information, so your editor's debugger works;
 see [Using a debugger](docs/debugging.md#using-a-debugger) if it lacks a variable.
 ";
 
-/// Returns the README of a starter whose other files are `tree`. Its examples use `first_lab`.
+/// Returns the README of a starter whose other files are `tree`. Its examples use the first part of
+/// `first_lab`, which on a path has only the parts of the first assignment.
 pub fn write(labs: &[Lab], first_lab: &Lab, route: Option<&Route>, tree: &Tree) -> String {
     let mut page = INTRODUCTION.to_owned() + PREREQUISITE;
     if tree.contains_key("primer/README.md") {
@@ -102,7 +103,7 @@ pub fn write(labs: &[Lab], first_lab: &Lab, route: Option<&Route>, tree: &Tree) 
              You can begin it once you have finished lab 01.\n"
         ));
     }
-    page.push_str(&commands(&first_lab.short(), &first_lab.package()));
+    page.push_str(&commands(first_lab));
     page.push_str(&hand_in(first_lab));
     page.push_str(&reset(first_lab));
     page.push_str(UPDATES);
@@ -138,7 +139,14 @@ fn steps(route: &Route) -> String {
     section
 }
 
-fn commands(lab: &str, package: &str) -> String {
+fn commands(first_lab: &Lab) -> String {
+    let lab = first_lab.short();
+    let package = first_lab.package();
+    let part = match first_lab.sheet.parts.first() {
+        Some(part) => part.id.as_str(),
+        None => "a",
+    };
+
     format!(
         "
 ## Work on a lab
@@ -155,7 +163,7 @@ cargo course watch {lab}
 | `cargo course hint` | Shows the hints of that task, or of a function or file whose name you add |
 | `cargo course labs` | Lists the labs and your progress |
 | `cargo course test {lab}` | Runs the tests of a lab, and prints your score |
-| `cargo course test {lab} --part a` | Runs the tests of one part |
+| `cargo course test {lab} --part {part}` | Runs the tests of one part |
 | `cargo course run {lab}` | Runs the lab's default experiment |
 | `cargo course replay FILE` | Draws a recorded run |
 
@@ -196,7 +204,11 @@ and upload the new archive. A practical is a separate assignment, and its page s
 }
 
 fn reset(lab: &Lab) -> String {
-    let file = lab.student_paths().next().unwrap_or_else(|| lab.file("src/lib.rs"));
+    let file = match lab.sheet.parts.iter().flat_map(|part| &part.files).next() {
+        Some(file) => lab.file(file),
+        None => lab.file("src/lib.rs"),
+    };
+
     format!(
         "
 ## Reset a file

@@ -14,6 +14,7 @@ mod harness;
 
 use harness::{Handle, LOCK_TTL, MOMENT, Packet, Store, appending, at_every_step, keys, reading, writes};
 use shards::Key;
+use shards::limits::MAX_KEYS;
 use shards::message::{Response, Version, Writes};
 use shards::rules::coverage_goal;
 use shards::transaction::{Isolation, Outcome};
@@ -66,6 +67,15 @@ fn part_c_read_only_transaction_only_reads() {
         let rule = "each value is stored under its own key, in whichever order the responses arrive";
         store.expect(rule, "a=[c1] c=[] x=[c1 c2] y=[c2] z=[c2]", &store.values(reader));
     }
+
+    let mut store = store();
+    store.case = format!("the transaction reads {MAX_KEYS} keys, which is the limit");
+    let names: Vec<String> = (0..MAX_KEYS).map(|number| format!("k{number}")).collect();
+    let reader = store.begin_reading(&names.join(" "));
+
+    let rule = "a transaction is ready when it has read all of its keys";
+    let got = format!("a snapshot of {} keys", store.task(reader).values.len());
+    store.expect(rule, format!("a snapshot of {MAX_KEYS} keys"), got);
 }
 
 /// Commits `writes` after reading `reads`, and checks that exactly the written keys get a new version.

@@ -16,7 +16,8 @@
 mod harness;
 
 use harness::{
-    Handle, MOMENT, Packet, Store, appending, at_every_step, holder, keys, reading, rows, shard_with, writes,
+    Handle, LAYOUT, MOMENT, Packet, Store, appending, at_every_step, holder, keys, reading, rows, shard_with,
+    writes,
 };
 use shards::message::{Lock, Response, ShardCommand};
 use shards::rules::coverage_goal;
@@ -308,6 +309,49 @@ fn part_d_failed_validation_is_rolled_back_and_retried() {
     store.release();
     store.run_for(MOMENT);
     store.expect_attempts("TooOld to Validate leads to a new attempt", writer, 2);
+
+    check_deleted_key_is_validated();
+    check_large_read_set_is_validated();
+}
+
+/// A transaction reads the tombstone of `c`, and another one creates `c` again.
+fn check_deleted_key_is_validated() {
+    let mut store = Store::new(Isolation::Serializable);
+    store.case = "c2 deletes c, c3 reads it, and c4 creates it again before c3 writes x".to_string();
+    store.commit(appending("c"));
+    let deleter = store.begin_reading("");
+    store.write(deleter, &[("c", None)]);
+    store.await_commit(deleter);
+
+    let transaction = store.begin_reading("c");
+    store.commit(appending("c"));
+    store.write(transaction, &[("x", Some("new"))]);
+    store.run_for(MOMENT);
+
+    let rule = "a transaction retries if a key that it has read as deleted is created again";
+    store.expect_attempts(rule, transaction, 2);
+}
+
+/// A transaction reads many keys of one shard, and another one writes the first, a middle or the last of them.
+fn check_large_read_set_is_validated() {
+    const KEYS: usize = 300;
+    let shard = LAYOUT.shard_of(b"c");
+    let candidates = (0..10_000).map(|number| format!("k{number:04}"));
+    let names: Vec<String> =
+        candidates.filter(|name| LAYOUT.shard_of(name.as_bytes()) == shard).take(KEYS).collect();
+
+    for changed in [&names[0], &names[KEYS / 2], &names[KEYS - 1]] {
+        let mut store = Store::new(Isolation::Serializable);
+        store.case = format!("c1 reads {KEYS} keys of {shard:?}, and c2 writes {changed} before c1 writes x");
+        let transaction = store.begin_reading(&names.join(" "));
+
+        store.commit(appending(changed));
+        store.write(transaction, &[("x", Some("new"))]);
+        store.run_for(MOMENT);
+
+        let rule = "a transaction retries if any key that it has read has changed, however many it has read";
+        store.expect_attempts(rule, transaction, 2);
+    }
 }
 
 /// Returns a store in which `c1` has begun to read `c` and `z`, and to append to `x` and `y`. These keys are in

@@ -302,6 +302,16 @@ fn await_balance(store: &mut Store) {
     }
 }
 
+/// Checks the size of every page that a mover has requested.
+#[track_caller]
+fn check_page_sizes(store: &Store) {
+    for packet in &store.sent {
+        if let Command::Move(_, _, MoveCommand::Fetch { max_bytes, .. }) = packet.command {
+            store.expect("each Fetch asks for the mover's page_bytes", store.config.page_bytes, max_bytes);
+        }
+    }
+}
+
 /// One mover keeps the placement balanced while groups join and leave, and a transaction commits after each
 /// change.
 #[test]
@@ -320,12 +330,7 @@ fn part_e_mover_follows_joins_and_leaves() {
     }
 
     store.check_history("x y");
-
-    for packet in &store.sent {
-        if let Command::Move(_, _, MoveCommand::Fetch { max_bytes, .. }) = packet.command {
-            store.expect("each Fetch asks for the mover's page_bytes", store.config.page_bytes, max_bytes);
-        }
-    }
+    check_page_sizes(&store);
 
     // Every command of the mover arrives once more, after the shards have moved away, back, and away again.
     store.run_for(MOMENT);
@@ -340,13 +345,20 @@ fn part_e_mover_follows_joins_and_leaves() {
             );
         }
     }
+
+    // A real cluster uses pages of several hundred kilobytes.
+    let large_page_bytes = 300_000;
+    let (mut store, _) = with_mover_and_page_bytes(large_page_bytes);
+    await_balance(&mut store);
+    check_page_sizes(&store);
 }
 
 /// A mover is idle for 10 poll intervals, and then a group joins or leaves. This happens 3 times.
 #[test]
 fn part_e_mover_makes_only_the_planned_moves() {
-    // The interval differs from that of the other tests, so that no constant can replace it.
-    let poll_interval = Duration::from_millis(270);
+    // The interval differs from that of the other tests, so that no constant can replace it. It has both whole
+    // seconds and a fraction, so that a mover can drop neither.
+    let poll_interval = Duration::from_millis(1290);
     // A shard's epoch counts its moves.
     let count_moves =
         |store: &Store| store.placement().shards.iter().map(|at| at.epoch as usize).sum::<usize>();

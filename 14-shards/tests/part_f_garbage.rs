@@ -23,13 +23,13 @@ use harness::{
     Handle, MOMENT, Packet, Store, appending, at_every_step, contents, holder, keys, reading, rows,
     shard_with, version,
 };
-use shards::Key;
 use shards::message::{Command, Decision, DirectoryCommand, Response, ShardCommand};
 use shards::rules::{self, coverage_goal};
 use shards::shard::{COLLECT_BATCH, Shard};
 use shards::transaction::{Isolation, Outcome};
+use shards::{Key, ShardId};
 use simnet::rule::{expect, expect_that};
-use simnet::{Campaign, this_test};
+use simnet::{Campaign, StateMachine, this_test};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -299,6 +299,38 @@ fn part_f_collector_runs_round_after_round() {
     if safe_points.len() > 10 {
         let got = format!("rounds with the safe points {safe_points:?}");
         store.fail("a collector pauses between rounds", "at most 10 rounds in 10 intervals", &got);
+    }
+
+    let shards = 70;
+    check_uneven_round(shards, ShardId(0));
+    check_uneven_round(shards, ShardId(shards - 1));
+}
+
+/// Checks that one round cleans a store in which `fullest` needs several batches, and every other shard needs one.
+fn check_uneven_round(shards: u32, fullest: ShardId) {
+    let mut store = Store::with_shards(Isolation::Serializable, shards);
+    store.case = format!("all {shards} shards have garbage, and only {fullest:?} has more than one batch");
+    // Use up the timestamps that the decisions need as their `start_ts`.
+    store.administer(DirectoryCommand::Timestamps(10_000));
+    let layout = store.config.layout;
+    for shard in layout.all_shards() {
+        let count = if shard == fullest { 2 * COLLECT_BATCH as u64 + 1 } else { 1 };
+        let owner = store.groups.entry(layout.initial_owner(shard)).or_default();
+        for start_ts in 1..=count {
+            owner.apply(Command::Shard(shard, ShardCommand::Decide { start_ts, proposal: Decision::Abort }));
+        }
+    }
+    let decisions = count_decisions(&store);
+
+    start_collector(&mut store);
+    store.run_until("a collector begins to discard garbage", |store| count_decisions(store) < decisions);
+    store.run_for(INTERVAL / 2);
+
+    let with_decisions = store.slots().filter(|(_, _, slot)| !slot.shard.decisions.is_empty());
+    let unfinished: BTreeSet<ShardId> = with_decisions.map(|(_, shard, _)| shard).collect();
+    if !unfinished.is_empty() {
+        let rule = "one round discards all garbage below its safe point in every shard";
+        store.fail(rule, "no decisions", &format!("decisions in {unfinished:?}"));
     }
 }
 

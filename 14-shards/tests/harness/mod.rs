@@ -191,13 +191,19 @@ pub struct Store {
 impl Store {
     /// Creates the directory, the two groups of [`LAYOUT`], and a third group without shards.
     pub fn new(isolation: Isolation) -> Self {
-        let mut config = Config::new(LAYOUT);
+        Store::with_shards(isolation, LAYOUT.shards)
+    }
+
+    /// Like [`new`](Self::new), with another number of shards. [`Packet::is`] works only with that of [`LAYOUT`].
+    pub fn with_shards(isolation: Isolation, shards: u32) -> Self {
+        let layout = Layout { shards, ..LAYOUT };
+        let mut config = Config::new(layout);
         config.isolation = isolation;
         config.request_timeout = Duration::from_millis(50);
         config.lock_ttl = LOCK_TTL;
         config.transaction_timeout = Duration::from_secs(600);
         config.page_bytes = 1;
-        let groups = (0..=3).map(|group| (GroupId(group), Machine::new(GroupId(group), LAYOUT))).collect();
+        let groups = (0..=3).map(|group| (GroupId(group), Machine::new(GroupId(group), layout))).collect();
         Store {
             config,
             groups,
@@ -509,7 +515,7 @@ impl Store {
     pub fn raise_fences(&mut self, names: &str) {
         let (_, timestamp) = self.timestamp();
         for key in keys(names) {
-            let shard = LAYOUT.shard_of(&key);
+            let shard = self.config.layout.shard_of(&key);
             let owner = self.placement().assignment(shard).owner;
             if let Some(Machine::Storage(slots)) = self.groups.get_mut(&owner) {
                 slots.entry(shard).or_default().shard.fence = timestamp;
@@ -519,7 +525,7 @@ impl Store {
 
     /// Returns the newest stored version of `key`.
     pub fn newest(&self, key: &Key) -> Version {
-        let shard = LAYOUT.shard_of(key);
+        let shard = self.config.layout.shard_of(key);
         let serving = self.slots().find(|(_, id, slot)| *id == shard && slot.state == State::Serving);
         let (_, _, slot) = serving.expect("the key's shard is not moving");
         slot.shard.versions.newest_below(key, u64::MAX)
@@ -653,7 +659,7 @@ impl Store {
     }
 
     fn check_fences(&self, safe_point: u64) {
-        for shard in LAYOUT.all_shards() {
+        for shard in self.config.layout.all_shards() {
             let fence = self.fences.get(&shard).copied().unwrap_or(0);
             if fence < safe_point {
                 let rule = "no shard gets Collect until every shard has acknowledged the fence";

@@ -38,10 +38,12 @@ fn part_a_word_count_maps_and_reduces() {
 
 #[test]
 fn part_a_inverted_index_lists_each_document_once() {
-    let mut mapped = sorted(InvertedIndex.map(7, TEXT));
-    mapped.dedup();
-    let expected = pairs(&[("be,", 7), ("not", 7), ("or", 7), ("to", 7), ("Été", 7)]);
-    expect("map emits the number of the split for each word", expected, mapped);
+    for split in [7, 5_000_000_000] {
+        let mut mapped = sorted(InvertedIndex.map(split, TEXT));
+        mapped.dedup();
+        let expected = pairs(&[("be,", split), ("not", split), ("or", split), ("to", split), ("Été", split)]);
+        expect("map emits the number of the split for each word", expected, mapped);
+    }
     expect("a blank split has no pairs", Vec::new(), InvertedIndex.map(0, " \n"));
 
     for (values, list) in [(&[0][..], "0"), (&[3, 3], "3"), (&[10, 2, 9, 2, 10], "2,9,10")] {
@@ -52,12 +54,14 @@ fn part_a_inverted_index_lists_each_document_once() {
 
 #[test]
 fn part_a_partition_spreads_keys_evenly() {
-    let families: [(&str, Vec<String>); 5] = [
+    let long_prefix = "directory/".repeat(7);
+    let families: [(&str, Vec<String>); 6] = [
         ("numbers", (0..6_000).map(|number| number.to_string()).collect()),
         (
             "keys with one prefix",
             (0..6_000).map(|number| format!("http://example.org/{number:04}")).collect(),
         ),
+        ("keys with one long prefix", (0..6_000).map(|number| format!("{long_prefix}{number:04}")).collect()),
         ("keys with one suffix", (0..6_000).map(|number| format!("{number:04}@mail.example.org")).collect()),
         ("Greek keys", (0..6_000).map(|number| format!("λόγος{number}")).collect()),
         ("anagrams", anagrams("acegiké")),

@@ -44,9 +44,23 @@ fn part_b_jobs_of_any_shape_end() {
         json!({"vocabulary": 1}),
         json!({"replicas": 0, "vocabulary": 200, "block_bytes": 1}),
     ];
-    Campaign::new(this_test!())
-        .seeds(30)
-        .run(|trial| run_to_the_end(shapes[trial.seed as usize % shapes.len()].clone(), trial));
+    // Each of these jobs runs only once, because it takes longer.
+    let large_shapes = [
+        json!({"maps": 2, "reduces": 70, "reduce_time": "1ms"}),
+        json!({"maps": 300, "reduces": 1, "words": 2, "map_time": "1ms"}),
+        // The counter of one split does not fit into 16 bits.
+        json!({"maps": 1, "reduces": 1, "words": 66_000, "replicas": 0}),
+        // The output file has about 300 blocks.
+        json!({"workers": 1, "maps": 1, "reduces": 1, "words": 1_500, "vocabulary": 300, "block_bytes": 1}),
+    ];
+    Campaign::new(this_test!()).seeds(30).run(|trial| {
+        let index = trial.seed as usize % 30;
+        let keys = match large_shapes.get(index) {
+            Some(keys) => keys,
+            None => &shapes[index % shapes.len()],
+        };
+        run_to_the_end(keys.clone(), trial)
+    });
 }
 
 /// Runs a job with 9 tasks of one kind and 3 workers, which must take 3 rounds of at most 1.1 s.
@@ -109,11 +123,23 @@ fn part_b_reduces_run_in_parallel() {
     });
 }
 
+/// A job in which a commit takes about 1 s. The slow w1 is in the middle of its first commit when w2 needs its
+/// regions for the third reduce task.
+fn job_with_a_shuffle_during_a_commit() -> serde_json::Value {
+    json!({
+        "workers": 2, "maps": 4, "reduces": 3, "words": 300, "vocabulary": 300, "block_bytes": 1,
+        "reduce_time": "20ms", "stragglers": 1, "slowdown": 30, "slow_tasks": "reduce",
+    })
+}
+
 #[test]
 fn part_b_each_task_is_executed_once() {
     Campaign::new(this_test!()).seeds(30).run(|trial| {
         let time = ["1ms", "20ms", "100ms"][trial.seed as usize % 3];
-        let keys = json!({"workers": 4, "maps": 7, "reduces": 5, "map_time": time, "reduce_time": time});
+        let keys = match trial.seed % 10 {
+            9 => job_with_a_shuffle_during_a_commit(),
+            _ => json!({"workers": 4, "maps": 7, "reduces": 5, "map_time": time, "reduce_time": time}),
+        };
         let mut sim = run_to_the_end(keys, trial);
         limit_executions(&mut sim, "without faults, each task is executed once", |_, _| 1);
         sim

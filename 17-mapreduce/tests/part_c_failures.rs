@@ -85,12 +85,17 @@ fn part_c_slow_task_or_short_silence_is_no_failure() {
     Campaign::new(this_test!()).seeds(6).run(|trial| {
         // Tasks take 80 timeouts, and in one run 4,000.
         let time = if trial.seed % 6 == 5 { "600s" } else { "12s" };
-        let mut sim = begin(json!({"maps": 2, "reduces": 1, "map_time": time, "reduce_time": time}), trial);
+        let mut keys = json!({"maps": 2, "reduces": 1, "map_time": time, "reduce_time": time});
+        // In one run, the job has a longer timeout, which allows longer pauses.
+        let timeout = if trial.seed % 6 == 4 { 10 * TIMEOUT } else { TIMEOUT };
+        keys["timeout"] = format!("{}ms", timeout.as_millis()).into();
+
+        let mut sim = begin(keys, trial);
         let Some(mapper) = wait_for_map(&mut sim) else { return sim };
         for _ in 0..5 {
             sim.run_for(Duration::from_millis(410));
             let pause = sim.begin(Fault::Pause { node: sim.name(mapper).into() });
-            sim.run_for(TIMEOUT / 3);
+            sim.run_for(timeout / 3);
             sim.end(pause);
         }
         finish_within(&mut sim, Roles::GOAL, Duration::from_secs(1_400));

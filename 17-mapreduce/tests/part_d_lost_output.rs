@@ -41,15 +41,23 @@ fn part_d_output_on_a_wiped_disk_is_recomputed() {
 #[test]
 fn part_d_output_survives_a_short_restart() {
     Campaign::new(this_test!()).seeds(35).run(|trial| {
+        let mut timeout = TIMEOUT;
         let mut sim = match trial.seed % 7 {
             // The output of an empty split must survive too.
             0 => begin(json!({"workers": 4, "maps": 8, "reduces": 12, "words": 0}), trial),
+            // Each worker holds the output of about 20 splits.
+            1 => begin(json!({"workers": 2, "maps": 40, "reduces": 4, "map_time": "2ms"}), trial),
+            // A longer timeout allows a longer downtime.
+            2 => {
+                timeout = Duration::from_secs(3);
+                begin(json!({"workers": 4, "maps": 8, "reduces": 12, "timeout": "3s"}), trial)
+            }
             _ => begin_with_many_reduces(trial),
         };
         let Some(holder) = wait_for_holder(&mut sim) else { return sim };
-        let downtime = if trial.seed / 4 % 2 == 0 { Duration::ZERO } else { TIMEOUT / 3 };
+        let downtime = if trial.seed / 4 % 2 == 0 { Duration::ZERO } else { timeout / 3 };
         restart(&mut sim, holder, DiskOutcome::LoseUnsynced, downtime);
-        sim.run_for(TIMEOUT);
+        sim.run_for(timeout);
         restart(&mut sim, holder, DiskOutcome::LoseUnsynced, downtime);
 
         finish(&mut sim);

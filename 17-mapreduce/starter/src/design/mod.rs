@@ -11,12 +11,14 @@
 //!
 //! The handout's five invariants hold in every run. The requirements below add up from part to part. Where
 //! one limits a time or a number of executions, messages take 1 to 10 ms, a sync takes no time, a tick is 25
-//! ms, the timeout is 150 ms, and there are no other faults than those that it names. A slow worker or a long
-//! task is not a fault. A worker is **idle** if it has no task, so not while it fetches regions or writes
-//! blocks. A task is **ready** if it is neither complete nor in progress and, for a reduce task, all map
-//! tasks are complete. A task that a crash has interrupted is ready again once the coordinator has learned of
-//! the crash. There is one exception: a task whose output is lost becomes ready only once the coordinator has
-//! decided to recompute it. A recomputation that a crash interrupts is ready again like any other task.
+//! ms, and there are no other faults than those that it names. The timeout is `job.timeout`, which is then
+//! at least 150 ms. A slow worker or a long task is not a fault.
+//!
+//! A worker is **idle** if it has no task, so not while it fetches regions or writes blocks. A task is
+//! **ready** if it is neither complete nor in progress and, for a reduce task, all map tasks are complete. A
+//! task that a crash has interrupted is ready again once the coordinator has learned of the crash. There is
+//! one exception: a task whose output is lost becomes ready only once the coordinator has decided to
+//! recompute it. A recomputation that a crash interrupts is ready again like any other task.
 //!
 //! ## Part B: a job
 //!

@@ -22,6 +22,11 @@ fn part_b_nodes_catch_up_soon_after_a_long_partition() {
     let flags = "-w broadcast --node-count 3 --time-limit 10 --rate 5";
     let busy_partition = "--time-limit 100 --rate 1 --nemesis partition --nemesis-interval 200";
     check_each(this_test!(), 3, flags, &[busy_partition, LASTING_PARTITION]);
+
+    // The partition heals 10 minutes after the last request, when even a slowly growing backoff exceeds 5 s.
+    let idle_partition = "-w broadcast --node-count 2 --time-limit 10 --rate 10 \
+                          --nemesis partition --nemesis-interval 200 --extend-faults 600";
+    check(this_test!(), 1, idle_partition);
 }
 
 #[test]

@@ -51,6 +51,11 @@ fn part_c_long_partition_causes_no_flood_of_retries() {
     let large_backlog = "-w broadcast --node-count 3 --time-limit 20 --rate 300 \
                          --nemesis partition --nemesis-interval 200 --extend-faults 1";
     check(this_test!(), 1, large_backlog);
+
+    // There is only one client, so all the values that `n1` misses come from `n0`.
+    let single_origin = "-w broadcast --node-count 2 --concurrency 1 --time-limit 20 --rate 190 \
+                         --nemesis partition --nemesis-interval 200 --extend-faults 1";
+    check(this_test!(), 1, single_origin);
 }
 
 #[test]

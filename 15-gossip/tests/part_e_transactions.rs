@@ -50,6 +50,12 @@ fn part_e_transactions_commit_during_partitions() {
     // A partition lasts longer than a client waits, so a node cannot delay its reply until the network heals.
     let partitions = "--time-limit 20 --nemesis partition --nemesis-interval 15";
     check_each(this_test!(), 3, &flags, &[partitions, LASTING_PARTITION, QUIET_PERIOD]);
+
+    // Each node commits over 1,000 transactions that write, and at least half of them during the partition. The
+    // oldest of those arrive long after their timestamps, and still hold the latest writes of some keys.
+    let large_backlog = "--node-count 2 --time-limit 10 --rate 280 \
+                         --nemesis partition --nemesis-interval 200 --extend-faults 1";
+    check(this_test!(), 1, &format!("{flags} {large_backlog}"));
 }
 
 #[test]

@@ -71,6 +71,13 @@ fn part_a_every_server_applies_every_command() {
             cluster.must_answer_all(3);
         })
     });
+
+    // One client submits more commands than a `u8` can number.
+    Campaign::new(this_test!()).seeds(1).run(|trial| {
+        let clients = 1;
+        let commands = 300;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| cluster.must_answer_all(commands))
+    });
 }
 
 /// Clusters of every size answer 10 commands of each client, and all of their servers apply them.

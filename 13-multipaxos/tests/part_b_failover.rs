@@ -13,6 +13,7 @@ use multipaxos::nemesis;
 use multipaxos::rules::{LEADER_CHANGED, VALUE_REPLACED};
 use multipaxos::search::{Scope, search};
 use multipaxos::setup::{Roles, silent_storm, storm};
+use simnet::fault::Late;
 use simnet::{Campaign, Chance, Delay, Fault, NetworkConditions, NodeId, this_test};
 use std::time::Duration;
 
@@ -47,6 +48,31 @@ fn leave_gap(cluster: &mut Harness<'_, Node>, leader: NodeId, followers: &[NodeI
 
     cluster.sim.end(second_pause);
     await_slot(cluster, followers[0], gap + 1);
+}
+
+/// Makes two servers run for election at the same time. Every other server receives the requests of both, and
+/// neither receives those of its rival.
+fn run_as_rivals(cluster: &mut Harness<'_, Node>, rivals: [NodeId; 2]) {
+    // The rivals miss the first election, so that both are followers.
+    let pauses = rivals.map(|rival| cluster.pause(rival));
+    cluster.must_answer_all(1);
+    cluster.end_all(pauses);
+    cluster.sim.run_for(Duration::from_millis(100));
+    let epoch = cluster.status(rivals[0]).map_or(0, |status| status.epoch);
+
+    let fault = separation(cluster, &rivals[..1], &rivals[1..]);
+    cluster.sim.begin(fault);
+
+    // The requests of the first candidate are delayed until the second has sent its own.
+    let mut voters = cluster.servers.clone();
+    voters.retain(|server| !rivals.contains(server));
+    let fault = separation(cluster, &rivals, &voters);
+    let delay = cluster.sim.begin_late(fault, Late::InOrder);
+    cluster.sim.run_until(Duration::from_secs(1), |sim| {
+        rivals.iter().all(|rival| status(sim, *rival).is_some_and(|status| status.epoch > epoch))
+    });
+    cluster.sim.end(delay);
+    cluster.sim.run_for(4 * MAX_DELAY);
 }
 
 /// One leader after another crashes, until only a bare majority is left. That majority must keep answering.
@@ -91,15 +117,19 @@ fn part_b_survives_the_failure_of_a_minority() {
             if trial.seed.is_multiple_of(2) {
                 victims.reverse();
             }
-            victims.truncate(cluster.max_failures());
+            let survivors = victims.split_off(cluster.max_failures());
             for victim in victims {
                 cluster.crash(victim);
             }
 
-            // The client times out, so it tries other servers even if the leader has survived.
+            // The client times out, so it tries other servers even if the leader has survived. The outage is
+            // long enough for a timeout that grows without a limit to miss the deadline. The servers are paused
+            // meanwhile, so that the run has few events.
             let fault = separation(cluster, &cluster.clients, &cluster.servers);
             let outage = cluster.sim.begin(fault);
-            cluster.sim.run_for(Duration::from_secs(1));
+            let pauses: Vec<_> = survivors.iter().map(|server| cluster.pause(*server)).collect();
+            cluster.sim.run_for(Duration::from_secs(240));
+            cluster.end_all(pauses);
             cluster.sim.end(outage);
 
             cluster.must_answer_all(3);
@@ -235,8 +265,8 @@ fn part_b_lagging_server_does_not_prevent_an_election() {
         })
     });
 
-    // The server misses 300 commands, which may be more than a design puts in one message. It may take its time
-    // to catch up, but no decided value may be skipped or replaced (invariants 4 to 6).
+    // The server misses 300 commands, which may be more than a design puts in one message. No decided value
+    // may be skipped or replaced (invariants 4 to 6), and a follower must catch up in time (invariant 11).
     Campaign::new(this_test!()).seeds(6).run(|trial| {
         let servers = 3;
         let clients = 10;
@@ -250,7 +280,7 @@ fn part_b_lagging_server_does_not_prevent_an_election() {
             // With a fast clock, the server returns as a candidate. With a slow one, it is still a follower.
             let does_leader_crash = trial.seed.is_multiple_of(2);
             let speed_percent = if does_leader_crash { 200 } else { 10 };
-            cluster.set_clock_speed(lagging, speed_percent);
+            let wrong_clock = cluster.set_clock_speed(lagging, speed_percent);
             cluster.sim.run_for(Duration::from_millis(150));
 
             let fault = separation(cluster, &[lagging], &majority);
@@ -265,11 +295,20 @@ fn part_b_lagging_server_does_not_prevent_an_election() {
             cluster.sim.run_until(Duration::from_secs(2), |sim| {
                 status(sim, lagging).is_some_and(|status| status.applied >= decided)
             });
+
+            // The deadline begins once the follower's clock is correct, and no new commands compete with it.
+            if !does_leader_crash {
+                cluster.sim.end(wrong_clock);
+                for client in cluster.clients.clone() {
+                    cluster.pause(client);
+                }
+                cluster.must_apply(&[lagging], decided);
+            }
         })
     });
 }
 
-/// Three schedules try to give one epoch two leaders (invariant 1), or a leader without a majority (invariant
+/// Four schedules try to give one epoch two leaders (invariant 1), or a leader without a majority (invariant
 /// 2).
 #[test]
 fn part_b_contested_elections_have_one_winner() {
@@ -296,6 +335,20 @@ fn part_b_contested_elections_have_one_winner() {
         let clients = 1;
         let roles = Roles::new(servers, clients).requests(3);
         run_with::<Node>(trial, roles, network, sync_time, nemesis::isolate_followers)
+    });
+
+    // Each pair of 7 servers runs for election at once, so no two servers may be able to win the same epoch.
+    let servers = 7;
+    let mut pairs = Vec::new();
+    for second in 0..servers {
+        for first in 0..second {
+            pairs.push([NodeId(first), NodeId(second)]);
+        }
+    }
+    Campaign::new(this_test!()).seeds(21).run(|trial| {
+        let clients = 1;
+        let rivals = pairs[trial.seed as usize % pairs.len()];
+        run::<Node>(trial, Roles::new(servers, clients).requests(1), |cluster| run_as_rivals(cluster, rivals))
     });
 }
 

@@ -61,6 +61,19 @@ fn part_c_answered_write_survives_a_power_failure() {
             },
         )
     });
+
+    // The servers must recover a log of 450 commands, which may be more than a design handles in one batch.
+    Campaign::new(this_test!()).seeds(1).reaching(&[LOG_RECOVERED]).run(|trial| {
+        let servers = 3;
+        let clients = 3;
+        let commands_per_client = 150;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| {
+            cluster.must_answer_all(commands_per_client);
+
+            cluster.crash_and_restart(&cluster.servers.clone());
+            cluster.must_have_leader();
+        })
+    });
 }
 
 /// Servers restart after they have joined an epoch. If they forget it, the epoch loses its majority

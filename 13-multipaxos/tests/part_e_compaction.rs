@@ -29,15 +29,15 @@ fn roles(servers: u32, clients: u32) -> Roles {
     Roles::new(servers, clients).workload(Workload::Mixed).snapshot_every(SNAPSHOT_EVERY)
 }
 
-/// Checks that `server` has compacted all but its last [`MAX_KEPT`] applied slots.
-fn expect_compacted(cluster: &mut Harness<'_, Node>, server: NodeId) {
+/// Checks that `server` has compacted all but its last `max_kept` applied slots.
+fn expect_compacted(cluster: &mut Harness<'_, Node>, server: NodeId, max_kept: u64) {
     let Some(applied) = cluster.status(server).map(|status| status.applied) else { return };
     let is_kept = |index: &u64| cluster.slot(server, *index) != Some(Slot::Compacted);
     let kept = (1..=applied).filter(is_kept).count() as u64;
     cluster.expect(
         "a server keeps at most 4 × snapshot_every applied slots",
-        kept <= MAX_KEPT,
-        &format!("at most {MAX_KEPT} slots"),
+        kept <= max_kept,
+        &format!("at most {max_kept} slots"),
         &format!("{} keeps {kept} of {} applied slots", cluster.name(server), applied),
     );
 }
@@ -47,7 +47,7 @@ fn run_past_compaction(cluster: &mut Harness<'_, Node>, clients: &[NodeId]) {
     // A Get need not use a slot, and a third of the commands are Gets.
     cluster.must_answer(clients, 2 * MANY);
     for server in cluster.servers.clone() {
-        expect_compacted(cluster, server);
+        expect_compacted(cluster, server, MAX_KEPT);
     }
 }
 
@@ -61,6 +61,23 @@ fn part_e_log_is_compacted_while_a_server_is_down() {
         run::<Node>(trial, roles(servers, clients), |cluster| {
             cluster.crash(cluster.servers[(trial.seed % 3) as usize]);
             run_past_compaction(cluster, &cluster.clients.clone());
+        })
+    });
+
+    // The limit also holds for the smallest `snapshot_every`, and after each command.
+    Campaign::new(this_test!()).seeds(1).run(|trial| {
+        let servers = 3;
+        let clients = 1;
+        let snapshot_every = 2;
+        run::<Node>(trial, roles(servers, clients).snapshot_every(snapshot_every), |cluster| {
+            cluster.crash(cluster.servers[0]);
+
+            for _ in 0..MANY {
+                cluster.must_answer_all(1);
+                for server in cluster.servers.clone() {
+                    expect_compacted(cluster, server, 4 * snapshot_every);
+                }
+            }
         })
     });
 }

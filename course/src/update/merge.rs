@@ -6,7 +6,7 @@ use crate::syntax::todo_with_title;
 use crate::tree::{self, File, Tree, same_contents, with_unix_line_endings};
 use crate::workspace::git::merge_file;
 use crate::workspace::given::checksums::Checksums;
-use crate::workspace::leftovers::NOTE;
+use crate::workspace::leftovers::{ALLOW_UNREACHABLE, NOTE};
 use crate::workspace::plan::Plan;
 use crate::workspace::solved::Solved;
 use crate::workspace::tasks::{self, Task};
@@ -260,8 +260,10 @@ impl Merge {
             (Some(local), Some(base)) => {
                 let mut own = with_current_titles(&local, lab);
                 let mut base = with_current_titles(base, lab);
+                let new = &mut new.clone();
                 if is_student_file {
                     silence_warnings(&mut own, &mut base, self.silence_warnings)?;
+                    follow_deleted_first_line(&own, [&mut base, new]);
                 }
                 if path == ROOT_MANIFEST
                     && let Some(newer_own) = own_settings::with_new_profile_keys(&own, &base, new)
@@ -416,6 +418,19 @@ fn silence_warnings(own: &mut File, base: &mut File, add_lines: fn(&str) -> Stri
         }
     }
     Ok(())
+}
+
+/// Deletes [`ALLOW_UNREACHABLE`] from the course's `versions` of a file if the student has deleted it from their `own`.
+/// Otherwise that deletion would conflict with any change of the opening comment, which follows it.
+fn follow_deleted_first_line(own: &File, versions: [&mut File; 2]) {
+    if own.text().is_none_or(|text| text.contains(ALLOW_UNREACHABLE)) {
+        return;
+    }
+    for version in versions {
+        if let Some(rest) = version.bytes.strip_prefix(ALLOW_UNREACHABLE.as_bytes()) {
+            version.bytes = rest.to_vec();
+        }
+    }
 }
 
 /// Removes the `#[allow(unreachable_code)]` that an earlier starter has put before a task's function.

@@ -6,6 +6,10 @@ use course_run::lab::Lab;
 /// The comment that ends each of those lines in a starter.
 pub const NOTE: &str = "// Delete this line when you write the task.";
 
+/// The first line of a starter's file in which code follows a `todo!`.
+pub const ALLOW_UNREACHABLE: &str =
+    "#![allow(unreachable_code)] // Delete this line when you have written all tasks in this file.\n";
+
 /// Returns a warning for each such line that hides a task's unused variables.
 pub fn warnings(lab: &Lab) -> Vec<String> {
     let tasks = tasks::listed(lab);

@@ -15,14 +15,10 @@
 //! that git would report a conflict between the student's deletion and any fix to the comment's end.
 
 use crate::syntax::tokens;
-use crate::workspace::leftovers::NOTE;
+use crate::workspace::leftovers::{ALLOW_UNREACHABLE, NOTE};
 use std::collections::BTreeMap;
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
-
-/// The first line of a file in which code follows a `todo!`.
-const ALLOW_UNREACHABLE: &str =
-    "#![allow(unreachable_code)] // Delete this line when you have written all tasks in this file.\n";
 
 /// Inserts the lines that keep the unimplemented tasks in a Rust file free of warnings.
 ///

@@ -3,7 +3,7 @@
 //! **This file gives away much of the solution of `src/rpc/server.rs`.** You do not need to read it, because a failure
 //! prints the request and the expected result.
 
-use crate::SentCall;
+use super::SentCall;
 use simnet::NodeId;
 use sockets::rpc::{Answer, Registry, Semantics, View};
 use std::collections::BTreeMap;

@@ -3,8 +3,8 @@
 //! **This file gives away the solution of `src/lookup.rs`.** You do not need to read it, because a failure prints the
 //! call, the model's state and the expected result.
 
-use crate::describe_candidates;
-use crate::network::node_of;
+use super::describe_candidates;
+use super::network::node_of;
 use kademlia::Contact;
 use kademlia::lookup::{Candidate, Standing};
 use simnet::NodeId;

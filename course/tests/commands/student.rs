@@ -131,9 +131,9 @@ fn failing_test_points_to_its_own_task() {
     let proves = "proves = \"Each step counts once, whatever the seed.\"";
     let task = format!("{proves}\ntask = \"Part A: count a step\"");
     course.replace("01-counter/lab.toml", proves, &task);
-    // Give the invariant a hint that points to a task that is not implemented yet.
+    // Give the invariant a hint of its own.
     let hints = course.read("01-counter/hints.toml");
-    let of_rule = "[[hint]]\nfor = [\"a step counts once\"]\ntask = \"Part B: take a step back\"\nsteps = [\"x\", \"y\", \"z\"]\n";
+    let of_rule = "[[hint]]\nfor = [\"a step counts once\"]\nsteps = [\"x\", \"y\", \"z\"]\n";
     course.write("01-counter/hints.toml", &format!("{hints}\n{of_rule}"));
     let student = Starter::of(&course);
     student.replace(COUNTER, COUNT, "self.steps += 2; self.steps");

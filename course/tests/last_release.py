@@ -2,7 +2,7 @@
 """Checks that students lose neither points nor work when the course is upgraded from `.ci/last-release`.
 
     last_release.py grade [LAB…]     `grade` gives full points to that release's solution of each lab
-    last_release.py update [LAB…]    `starter --update` keeps a student's code, before, during and after each part
+    last_release.py update [LAB…]    `starter --update` keeps a student's code, during and after each part
 
 The release's own tool generates the students' files. The script needs Python 3.11 and Linux namespaces.
 """
@@ -73,9 +73,9 @@ def halfway(before: Sources, after: Sources) -> Sources:
     for file, text in before.items():
         old = text.splitlines(keepends=True)
         new = after[file].splitlines(keepends=True)
-        first_hunk = next(difflib.SequenceMatcher(None, old, new, autojunk=False).get_grouped_opcodes(), None)
-        if first_hunk:
-            _, _, old_end, _, new_end = first_hunk[-1]
+        hunks = list(difflib.SequenceMatcher(None, old, new, autojunk=False).get_grouped_opcodes())
+        if hunks:
+            _, _, old_end, _, new_end = hunks[0][-1]
             sources[file] = "".join(new[:new_end] + old[old_end:])
     return sources
 

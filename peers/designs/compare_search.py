@@ -28,11 +28,11 @@ LABS = ["10-raft", "13-multipaxos"]
 TIMEOUT = 1800
 # These wrong solutions affect only liveness or efficiency. In R27, a learner that is promoted too early only
 # delays commits.
-SAFE = {"r05", "r09", "r18", "r21", "r22", "r23", "r24", "r27", "m01", "m08", "m18", "m21", "m22", "m24", "m25"}
+SAFE = {"r05", "r09", "r18", "r21", "r22", "r23", "r24", "r27", "m01", "m08", "m18", "m21", "m22"}
 # R26 needs leases with drifting clocks, which the runs of neither method have. M23 is another design.
 NOT_ENABLED = {"r26", "m23"}
 # These are narrow cases of other mistakes, such as one role or one setting, for the directed tests.
-DIRECTED = {f"r{number}" for number in range(35, 61)} | {"m26", "m27", "m28"}
+DIRECTED = {f"r{number}" for number in range(35, 63)} | {f"m{number}" for number in range(24, 35)}
 LEFT_OUT = SAFE | NOT_ENABLED | DIRECTED
 
 

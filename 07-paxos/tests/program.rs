@@ -101,6 +101,7 @@ fn paxos_decides_over_every_transport() {
         let report = &local_reports(&["--transport", transport], 0)[0];
         assert_decided(report);
         assert_eq!((&report["transport"], &report["wire"]["refusals"]), (&transport.into(), &0.into()));
+        assert!(report["wire"]["mischief"]["dropped"].is_u64(), "a JSON key never changes: {report}");
     }
 }
 

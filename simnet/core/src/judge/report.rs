@@ -162,7 +162,7 @@ impl<'a> RunReport<'a> {
     }
 }
 
-/// Prints a [sanitized](text::clean) line to stdout. Unlike `println!`, it ignores a closed pipe
+/// Prints a [sanitized](text::sanitize) line to stdout. Unlike `println!`, it ignores a closed pipe
 /// (`| head -1`) instead of panicking.
 ///
 /// # Errors

@@ -72,7 +72,7 @@ pub struct Options {
     pub halt_after: Option<String>,
     /// The name of a message type to watch for. The node reports the sender of each such message that it
     /// receives, so that the parent process knows when to kill that sender.
-    #[serde(rename = "watched_message")]
+    #[serde(rename = "tell_of")]
     pub watched_message: Option<String>,
 }
 
@@ -139,7 +139,7 @@ pub struct WireReport {
     /// The number of rejected connections and messages.
     pub refusals: u64,
     /// The number of datagrams affected by each injected fault.
-    #[serde(rename = "injected_faults")]
+    #[serde(rename = "mischief")]
     pub injected_faults: InjectedFaults,
 }
 

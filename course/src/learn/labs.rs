@@ -75,8 +75,7 @@ fn status(workspace: &Workspace, own: &Lab, solved: Option<String>) -> String {
     match LabResults::read(workspace, own) {
         _ if own.sheet.parts.is_empty() => {}
         Some(results) => phrases.push(results.describe_points(own)),
-        None if solved.is_none() => phrases.push("not started".to_owned()),
-        None => {}
+        None => phrases.push("not started".to_owned()),
     }
     phrases.extend(solved);
     phrases.join("; ")

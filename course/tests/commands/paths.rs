@@ -206,7 +206,7 @@ fn later_part_is_handed_out_without_the_earlier_one() {
     let code = class.read(COUNTER);
     assert!(code.contains(TODO_A) && !code.contains("self.steps += 1"), "{code}");
     assert!(code.contains("secret_of_the_solution"), "{code}");
-    class.student(&["labs"]).expect(0, &["  B handed out solved", "next: step 1 of 1"]);
+    class.student(&["labs"]).expect(0, &["  not started; B handed out solved", "next: step 1 of 1"]);
     class.student(&["next"]).expect(0, &["write: count a step"]);
     let unfinished = class.student(&["test", "01"]);
     unfinished.expect(1, &["Handed out solved: Part B."]);

@@ -18,7 +18,7 @@ use shards::limits::MAX_KEYS;
 use shards::message::{Response, Version, Writes};
 use shards::rules::coverage_goal;
 use shards::transaction::{Isolation, Outcome};
-use simnet::{Campaign, this_test};
+use simnet::{Campaign, StateMachine, this_test};
 
 fn store() -> Store {
     Store::new(Isolation::Snapshot)
@@ -488,7 +488,7 @@ fn part_c_younger_transaction_waits_for_an_older_one() {
 }
 
 /// `c1` commits, but its `Resolve` commands are delayed, and then it crashes. A reader must get past its
-/// locks without any time passing.
+/// locks without any time passing. The same holds for the locks of a transaction that has aborted.
 #[test]
 fn part_c_committed_lock_is_resolved_without_waiting() {
     let (mut store, writer) = with_writer();
@@ -522,6 +522,37 @@ fn part_c_committed_lock_is_resolved_without_waiting() {
 
     let rule = "after Forgotten, a blocked command is sent again without waiting";
     store.expect(rule, "x=[c1] y=[c1] z=[c1]", &store.values(reader));
+
+    check_aborted_locks_are_resolved();
+}
+
+/// `c1` is aborted and crashes, and then duplicates of its prewrites arrive. It now has locks in all of its
+/// shards, including the primary shard, which has the decision. `Status` reports that decision, but removes no
+/// lock. The younger `c2` must get past all of these locks without any time passing.
+fn check_aborted_locks_are_resolved() {
+    // `c2` needs fewer than 100 messages. The limit stops a client that repeats its command endlessly.
+    const MAX_MESSAGES: usize = 1000;
+
+    for (reads, appends) in [("x y z", ""), ("", "x y z")] {
+        let (mut store, aborted) = with_writer();
+        store.wound(aborted);
+        store.pause(aborted);
+        store.case += "Then c1 crashes, and duplicates of its prewrites lock x, y and z again. ";
+        for packet in store.sent.clone() {
+            if packet.command.name() == "Prewrite" {
+                store.groups.entry(packet.group).or_default().apply(packet.command);
+            }
+        }
+
+        store.case += &format!("Then c2 reads [{reads}] and appends to [{appends}].");
+        let younger = store.begin(reading(reads).appending(appends));
+        store.deliver(MAX_MESSAGES);
+
+        let rule =
+            "a transaction resolves an aborted holder's locks without waiting, even in the primary shard";
+        store.expect(rule, &Some(Outcome::Committed), &store.task(younger).outcome);
+        store.check_history("x y z");
+    }
 }
 
 /// 18 transactions start at once, and each appends to two of the same three keys.

@@ -312,6 +312,7 @@ fn part_d_failed_validation_is_rolled_back_and_retried() {
 
     check_deleted_key_is_validated();
     check_large_read_set_is_validated();
+    check_reads_are_validated_with_any_writes();
 }
 
 /// A transaction reads the tombstone of `c`, and another one creates `c` again.
@@ -352,6 +353,34 @@ fn check_large_read_set_is_validated() {
         let rule = "a transaction retries if any key that it has read has changed, however many it has read";
         store.expect_attempts(rule, transaction, 2);
     }
+}
+
+/// A transaction writes fewer keys than it has read, as many, or more, and some of them without reading them.
+/// Whatever it writes, it must retry if another transaction has changed one of the keys that it has read.
+fn check_reads_are_validated_with_any_writes() {
+    // The keys a and y share a shard, as do b and z.
+    for reads in ["a", "x", "a x", "a c x"] {
+        for written in ["y", "z", "x y", "y z", "a y z", "b x y z"] {
+            for changed in reads.split_whitespace() {
+                check_changed_read_causes_a_retry(reads, changed, written);
+            }
+        }
+    }
+}
+
+/// `c1` reads the keys `reads`, `c2` writes the key `changed`, and then `c1` writes the keys `written`.
+fn check_changed_read_causes_a_retry(reads: &str, changed: &str, written: &str) {
+    let mut store = Store::new(Isolation::Serializable);
+    store.case = format!("c1 reads [{reads}], and c2 writes {changed} before c1 writes [{written}]");
+    let transaction = store.begin_reading(reads);
+
+    store.commit(appending(changed));
+    let pairs: Vec<_> = written.split_whitespace().map(|key| (key, Some("new"))).collect();
+    store.write(transaction, &pairs);
+    store.run_for(MOMENT);
+
+    let rule = "a transaction retries if a key that it has read has changed, whichever keys it writes";
+    store.expect_attempts(rule, transaction, 2);
 }
 
 /// Returns a store in which `c1` has begun to read `c` and `z`, and to append to `x` and `y`. These keys are in

@@ -302,6 +302,26 @@ fn await_balance(store: &mut Store) {
     }
 }
 
+/// Calls `run`, in which `mover` balances the placement, and checks that no time passes. Messages take no time, so
+/// the clock advances only if the mover pauses. It may do so only if the directory has already sent it a balanced
+/// placement.
+#[track_caller]
+fn check_no_pause(store: &mut Store, mover: Handle, run: impl FnOnce(&mut Store)) {
+    let may_be_idle = store.executed.iter().any(|packet| match &packet.response {
+        Some(Response::Placement(placement)) => packet.client == mover.0 && placement.is_balanced(),
+        _ => false,
+    });
+    let start = store.now;
+
+    run(store);
+
+    let pause = store.now - start;
+    if !may_be_idle && !pause.is_zero() {
+        let rule = "a mover does not pause while moves remain, even if another mover was ahead of it";
+        store.fail(rule, "no pause", &format!("c{} paused for {pause:?} in total", mover.0 + 1));
+    }
+}
+
 /// Checks the size of every page that a mover has requested.
 #[track_caller]
 fn check_page_sizes(store: &Store) {
@@ -469,18 +489,19 @@ fn resume_after_the_shard_has_moved_back(store: &mut Store, first: Handle) {
     store.resume(first);
     store.administer(Leave(GroupId(3)));
     let rule = "a mover whose move is over continues with the next moves";
-    store.run_until(rule, |store| store.placement().is_balanced());
+    check_no_pause(store, first, |store| store.run_until(rule, |store| store.placement().is_balanced()));
     await_balance(store);
     store.check_history("c x y z");
 }
 
-/// The first mover stops at every possible step, and a second one must finish its moves.
+/// The first mover stops at every possible step, and a second one must finish its moves. Neither may pause when
+/// a response shows that the other was ahead of it.
 #[test]
 fn part_e_another_mover_finishes_the_move() {
     at_every_step(with_mover, |store, first| {
         store.pause(first);
         let second = store.spawn(|client| client.start_mover(POLL_INTERVAL));
-        await_balance(store);
+        check_no_pause(store, second, await_balance);
         store.commit(appending("x y"));
 
         // The first mover was only slow. It must notice that its move is over, and then serve the next
@@ -488,7 +509,7 @@ fn part_e_another_mover_finishes_the_move() {
         store.pause(second);
         store.resume(first);
         store.administer(Join(GroupId(3)));
-        await_balance(store);
+        check_no_pause(store, first, await_balance);
         store.check_history("x y");
     });
 

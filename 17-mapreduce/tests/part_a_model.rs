@@ -112,6 +112,20 @@ fn part_a_group_collects_the_values_of_each_key() {
     let expected = BTreeMap::from([("B", vec![9]), ("a", vec![1, 1]), ("b", vec![3, 1, 3])]);
     expect("a key's group has all of its values, in their order", expected, group(&input));
     expect("no pairs make no groups", BTreeMap::new(), group(&[]));
+
+    // An unstable sort may keep the order of a short list, so three keys also take turns in a long one.
+    const VALUES_PER_KEY: u64 = 40;
+    let keys = ["c", "a", "b"];
+    let values: Vec<u64> = (0..VALUES_PER_KEY).rev().collect();
+    let mut long_input = Vec::new();
+    for &value in &values {
+        for key in keys {
+            long_input.push(Pair { key, value });
+        }
+    }
+
+    let expected = BTreeMap::from(keys.map(|key| (key, values.clone())));
+    expect("the values of a key also keep their order in a long list", expected, group(&long_input));
 }
 
 #[test]

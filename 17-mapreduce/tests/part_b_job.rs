@@ -3,13 +3,15 @@
 mod harness;
 
 use harness::{DEADLINE, TIMEOUT, begin, finish, is_map_start, is_reduce_start, limit_executions};
-use mapreduce::{Node, Output};
+use mapreduce::{Node, Output, Task};
 use serde_json::json;
 use simnet::{
     Campaign, Coverage, Message, Monitor, MonitorEvent, Nodes, Sim, Time, Trial, Violation, this_test,
 };
 use std::collections::BTreeSet;
 use std::time::Duration;
+
+const NO_IDLE_WORKER: &str = "no worker stays idle while a task is ready";
 
 fn run_to_the_end(keys: serde_json::Value, trial: &Trial) -> Sim<Node> {
     let mut sim = begin(keys, trial);
@@ -65,7 +67,6 @@ fn part_b_jobs_of_any_shape_end() {
 
 /// Runs a job with 9 tasks of one kind and 3 workers, which must take 3 rounds of at most 1.1 s.
 fn run_in_parallel(keys: serde_json::Value, is_start: fn(&Output) -> bool, trial: &Trial) -> Sim<Node> {
-    let rule = "no worker stays idle while a task is ready";
     let mut sim = begin(keys, trial);
     harness::wait_for(&mut sim, "a task starts", DEADLINE, |timed| is_start(&timed.output));
 
@@ -76,7 +77,7 @@ fn run_in_parallel(keys: serde_json::Value, is_start: fn(&Output) -> bool, trial
     if starts.len() < 9 {
         let workers: BTreeSet<&str> = starts.iter().map(|timed| sim.name(timed.node)).collect();
         let got = format!("{} have started, on {}", starts.len(), Vec::from_iter(workers).join(", "));
-        sim.violate(Violation::new(rule, "3 workers have started 9 tasks of 1 s after 3.4 s", got));
+        sim.violate(Violation::new(NO_IDLE_WORKER, "3 workers have started 9 tasks of 1 s after 3.4 s", got));
     }
     finish(&mut sim);
     sim
@@ -95,13 +96,36 @@ fn run_with_a_slow_worker(slow_tasks: &str, is_start: fn(&Output) -> bool, trial
     sim.run_for(Duration::from_secs(10));
     let started = sim.outputs().iter().filter(|timed| is_start(&timed.output)).count();
     if started < 9 {
-        let rule = "no worker stays idle while a task is ready";
         let expected =
             format!("after 10 s, w2 and w3 have started the 8 {slow_tasks} tasks that the slow w1 has not");
-        sim.violate(Violation::new(rule, expected, format!("{started} of all 9 have started")));
+        sim.violate(Violation::new(NO_IDLE_WORKER, expected, format!("{started} of all 9 have started")));
     }
     finish(&mut sim);
     limit_executions(&mut sim, "without faults, each task is executed once", |_, _| 1);
+    sim
+}
+
+fn count_outputs(sim: &Sim<Node>, is_counted: fn(&Output) -> bool) -> usize {
+    sim.outputs().iter().filter(|timed| is_counted(&timed.output)).count()
+}
+
+/// Runs a job with a map task for each worker of a large cluster. All of them must start before the first ends.
+fn run_on_a_large_cluster(trial: &Trial) -> Sim<Node> {
+    const WORKERS: usize = 70;
+
+    let keys = json!({
+        "workers": WORKERS, "maps": WORKERS, "reduces": 1, "words": 2, "map_time": "500ms", "replicas": 0,
+    });
+    let mut sim = begin(keys, trial);
+    harness::wait_for_map(&mut sim);
+
+    sim.run_for(2 * TIMEOUT);
+    let started = count_outputs(&sim, is_map_start);
+    if started < WORKERS {
+        let expected = format!("{WORKERS} workers start {WORKERS} map tasks within 2 timeouts of the first");
+        sim.violate(Violation::new(NO_IDLE_WORKER, expected, format!("{started} have started")));
+    }
+    finish(&mut sim);
     sim
 }
 
@@ -110,8 +134,37 @@ fn part_b_maps_run_in_parallel() {
     let keys = json!({"maps": 9, "map_time": "1s", "replicas": 0});
     Campaign::new(this_test!()).seeds(14).run(|trial| match trial.seed % 7 {
         0 | 1 => run_with_a_slow_worker("map", is_map_start, trial),
+        2 => run_on_a_large_cluster(trial),
         _ => run_in_parallel(keys.clone(), is_map_start, trial),
     });
+}
+
+fn is_map_end(output: &Output) -> bool {
+    matches!(output, Output::Ended { task: Task::Map(_) })
+}
+
+/// Runs a job in which the slow w1 maps for about 25 s, so that the other workers are idle for about 20 s. When
+/// its task ends, each worker must get a reduce task as promptly as if it had only just become idle.
+fn run_after_a_long_wait(trial: &Trial) -> Sim<Node> {
+    const WORKERS: usize = 6;
+
+    let keys = json!({
+        "workers": WORKERS, "maps": WORKERS, "reduces": WORKERS, "map_time": "5s", "reduce_time": "1s",
+        "replicas": 0, "block_bytes": 10_000, "stragglers": 1, "slowdown": 5, "slow_tasks": "map",
+    });
+    let mut sim = begin(keys, trial);
+    sim.must_reach("all map tasks end", DEADLINE, |sim| count_outputs(sim, is_map_end) >= WORKERS);
+
+    // A worker may stay idle for one timeout. The other two are for w1's report and for the shuffle.
+    sim.run_for(3 * TIMEOUT);
+    let started = count_outputs(&sim, is_reduce_start);
+    if started < WORKERS {
+        let expected =
+            format!("{WORKERS} reduce tasks start within 3 timeouts of the end of the last map task");
+        sim.violate(Violation::new(NO_IDLE_WORKER, expected, format!("{started} have started")));
+    }
+    finish(&mut sim);
+    sim
 }
 
 #[test]
@@ -119,6 +172,7 @@ fn part_b_reduces_run_in_parallel() {
     let keys = json!({"maps": 3, "reduces": 9, "reduce_time": "1s", "block_bytes": 10_000});
     Campaign::new(this_test!()).seeds(14).run(|trial| match trial.seed % 7 {
         0 | 1 => run_with_a_slow_worker("reduce", is_reduce_start, trial),
+        2 => run_after_a_long_wait(trial),
         _ => run_in_parallel(keys.clone(), is_reduce_start, trial),
     });
 }

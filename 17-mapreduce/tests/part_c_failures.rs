@@ -54,9 +54,34 @@ fn job_with_idle_workers() -> Value {
     json!({"workers": 4, "maps": 1, "reduces": 2, "map_time": "1s", "reduce_time": "1s", "replicas": 0})
 }
 
+/// Kills one worker after another during the job's only map task. The limit of 3 timeouts holds for each crash,
+/// however often the task has been assigned before.
+fn kill_the_workers_of_one_task(trial: &Trial) -> Sim<Node> {
+    const CRASHES: usize = 4;
+
+    let keys = json!({"workers": CRASHES + 2, "maps": 1, "reduces": 1, "map_time": "1s", "replicas": 0});
+    let mut sim = begin(keys, trial);
+    let Some(mut mapper) = wait_for_map(&mut sim) else { return sim };
+
+    for _ in 0..CRASHES {
+        sim.run_for(TIMEOUT);
+        sim.crash(mapper, DiskOutcome::LoseUnsynced);
+        let next = wait_for(&mut sim, REASSIGNED, 3 * TIMEOUT, |timed| is_map_start(&timed.output));
+        let Some(next) = next else { return sim };
+        mapper = next;
+    }
+
+    finish(&mut sim);
+    limit_executions(&mut sim, ALIVE, |task, _| if task == Task::Map(0) { 1 + CRASHES } else { 1 });
+    sim
+}
+
 #[test]
 fn part_c_task_of_a_dead_worker_is_reassigned() {
-    Campaign::new(this_test!()).seeds(32).run(|trial| {
+    Campaign::new(this_test!()).seeds(33).run(|trial| {
+        if trial.seed % 33 == 32 {
+            return kill_the_workers_of_one_task(trial);
+        }
         let mut sim = begin(job_with_idle_workers(), trial);
         let Some(victim) = crash_during_a_task(&mut sim, false) else { return sim };
         if trial.seed % 16 >= 8 {

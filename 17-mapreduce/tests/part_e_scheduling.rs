@@ -279,6 +279,20 @@ fn run_with_idle_workers(map_time: &str, reduce_time: &str, trial: &Trial) -> Si
     sim
 }
 
+/// Runs a job with one long task of each kind, beside an idle worker. No task of that kind is complete while it
+/// runs, so there is no median by which it could be late.
+fn run_without_a_median(trial: &Trial) -> Sim<Node> {
+    const TASK_TIME: &str = "70s";
+
+    let keys = json!({
+        "workers": 2, "maps": 1, "reduces": 1, "map_time": TASK_TIME, "reduce_time": TASK_TIME, "backups": true,
+    });
+    let mut sim = begin(keys, trial);
+    finish_within(&mut sim, Roles::GOAL, 5 * DEADLINE);
+    limit_executions(&mut sim, "a task gets no backup before any task of its kind is complete", |_, _| 1);
+    sim
+}
+
 /// Kills 4 workers in a row shortly before they complete one map task. Each of its executions is on time, although
 /// the task has been in progress for much longer than the others took.
 fn kill_the_workers_of_one_task(trial: &Trial) -> Sim<Node> {
@@ -391,7 +405,8 @@ fn is_same_kind(one: Task, other: Task) -> bool {
 fn part_e_task_that_is_on_time_gets_no_backup() {
     Campaign::new(this_test!()).seeds(40).run(|trial| match trial.seed % 20 {
         0 => run_with_idle_workers("40s", "1s", trial),
-        1..5 => run_with_idle_workers("500ms", "3s", trial),
+        1..4 => run_with_idle_workers("500ms", "3s", trial),
+        4 => run_without_a_median(trial),
         5..8 => kill_the_workers_of_one_task(trial),
         16 => run_with_one_fast_worker("map", trial),
         17 => run_with_one_fast_worker("reduce", trial),

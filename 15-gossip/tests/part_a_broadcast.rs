@@ -22,6 +22,10 @@ fn part_a_single_node_stores_values() {
 #[test]
 fn part_a_values_reach_every_node() {
     check(this_test!(), 2, "-w broadcast --node-count 5 --time-limit 10 --rate 10");
+
+    // Many values are in flight at once, and come from nodes with similar names, such as `n1`, `n10` and `n11`.
+    let busy_cluster = "-w broadcast --node-count 12 --time-limit 1 --rate 100 --latency 100";
+    check(this_test!(), 1, busy_cluster);
 }
 
 #[test]

@@ -15,6 +15,12 @@ fn part_b_values_survive_partitions() {
 fn part_b_values_survive_message_loss() {
     let flags = "-w broadcast --node-count 5 --time-limit 10 --rate 30 --latency 20 --nemesis loss";
     check(this_test!(), 4, flags);
+
+    // Four sources of loss together drop about 75% of the messages, until 10 s after the last request. A repair
+    // is then often lost too, and must be repeated although no state has changed and no third node can help.
+    let lost_repairs = "-w broadcast --node-count 2 --time-limit 2 --rate 10 \
+                        --nemesis loss,loss,loss,loss --nemesis-interval 200 --extend-faults 10";
+    check(this_test!(), 4, lost_repairs);
 }
 
 #[test]

@@ -63,12 +63,14 @@ fn part_c_idle_nodes_do_not_resend_their_values() {
     const NODES: u64 = 5;
     const IDLE_SECONDS: u64 = 20;
     const MAX_BYTES_PER_SECOND: u64 = 1_000;
+
+    // Messages are lost only during the requests. Values then arrive out of order, and once the gaps are
+    // filled, the nodes must stop sending the values that follow them.
+    let requests = format!("-w broadcast --node-count {NODES} --time-limit 10 --rate 300 --nemesis loss");
     for_each_seed(this_test!(), 1, |seed| {
         // The two runs are identical, except that the second stays idle for longer before its final reads.
         let [short, long] = [5, 5 + IDLE_SECONDS].map(|seconds| {
-            let flags = format!(
-                "-w broadcast --node-count {NODES} --time-limit 10 --rate 300 --recovery-time {seconds}"
-            );
+            let flags = format!("{requests} --recovery-time {seconds}");
             bytes_between_nodes(&seed.run(&flags))
         });
         let rate = long.saturating_sub(short) / NODES / IDLE_SECONDS;

@@ -8,6 +8,8 @@ use simnet::this_test;
 const CLUSTER: &str = "--node-count 5 --time-limit 10 --rate 20";
 const PARTITIONS: [&str; 3] = ["--nemesis partition --nemesis-interval 4", LASTING_PARTITION, QUIET_PERIOD];
 const STORM: &str = "--latency 200 --latency-dist uniform --nemesis storm,duplicate --nemesis-interval 1";
+/// One node with 10 clients. Each client numbers its own requests, so different requests have the same `msg_id`.
+const SHARED_NODE: &str = "--node-count 1 --concurrency 10";
 
 #[test]
 fn part_d_set_converges_after_partitions() {
@@ -20,13 +22,13 @@ fn part_d_set_converges_after_partitions() {
 
 #[test]
 fn part_d_set_converges_after_any_storm() {
-    check_each(this_test!(), 4, &format!("-w g-set {CLUSTER}"), &[STORM, "--node-count 1"]);
+    check_each(this_test!(), 4, &format!("-w g-set {CLUSTER}"), &[STORM, SHARED_NODE]);
     check_tiny_runs(this_test!(), "-w g-set");
 }
 
 #[test]
 fn part_d_counter_adds_the_deltas_of_all_nodes() {
-    check_each(this_test!(), 2, &format!("-w g-counter {CLUSTER}"), &["--node-count 1", ""]);
+    check_each(this_test!(), 2, &format!("-w g-counter {CLUSTER}"), &[SHARED_NODE, ""]);
 }
 
 #[test]

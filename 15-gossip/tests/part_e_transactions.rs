@@ -62,6 +62,14 @@ fn part_e_transactions_commit_during_partitions() {
 fn part_e_transactions_converge_after_any_storm() {
     check(this_test!(), 4, &format!("{WORKLOAD} {COMMITTED} {STORM} --node-count 5 --key-count 10"));
     check_tiny_runs(this_test!(), &format!("{WORKLOAD} {COMMITTED}"));
+
+    // Two sources of loss drop about half of the messages, so a node gets old and new writes of several nodes at
+    // once. Its next transaction must be ordered after all that it reads. The transactions are long and each key
+    // has only 3 writes, so that the final values reveal a wrong order.
+    let mixed_repairs = "--node-count 5 --time-limit 20 --rate 15 --concurrency 1n \
+                         --max-txn-length 30 --key-count 40 --max-writes-per-key 3 \
+                         --nemesis loss,loss --nemesis-interval 200";
+    check(this_test!(), 2, &format!("{WORKLOAD} {COMMITTED} {mixed_repairs}"));
 }
 
 #[test]

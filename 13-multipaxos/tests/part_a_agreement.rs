@@ -5,13 +5,37 @@
 //! what any of them has (invariant 11). `Roles::from_seed` chooses 3 to 5 servers and 1 to 3 clients.
 
 use multipaxos::design::Node;
-use multipaxos::harness::{DEADLINE, leader, run, run_with, statuses};
+use multipaxos::harness::{DEADLINE, Harness, leader, run, run_with, statuses};
 use multipaxos::setup::Roles;
 use multipaxos::workload::Workload;
 use multipaxos::{Command, Response, Store, nemesis, workload};
+use simnet::delay::Micros;
 use simnet::rule::expect;
-use simnet::{Campaign, Delay, NetworkConditions, this_test};
+use simnet::{Campaign, Delay, Fault, NetworkConditions, this_test};
 use std::time::Duration;
+
+/// The time within which a sync and the delivery of a message complete.
+const MAX_DELAY: Duration = Duration::from_millis(15);
+
+/// Delays the leader's proposal of the first client's next command, so that the commands of all other clients
+/// overtake it. Every client must be between two commands, for at most `think_time`.
+fn overtake_first_command(cluster: &mut Harness<'_, Node>, think_time: Duration) {
+    let clients = cluster.clients.clone();
+    let first_pause = cluster.pause(clients[0]);
+    let other_pauses: Vec<_> = clients[1..].iter().map(|client| cluster.pause(*client)).collect();
+    cluster.sim.run_for(think_time);
+    let leader = cluster.must_have_leader();
+    let followers = cluster.others(leader);
+
+    let delay = Micros(50_000);
+    let fault = Fault::Slow { from: cluster.names(&[leader]), to: cluster.names(&followers), by: delay };
+    let slow_links = cluster.sim.begin(fault);
+    cluster.sim.end(first_pause);
+    cluster.sim.run_for(MAX_DELAY);
+    cluster.sim.end(slow_links);
+
+    cluster.end_all(other_pauses);
+}
 
 #[test]
 fn part_a_store_executes_commands() {
@@ -77,6 +101,29 @@ fn part_a_every_server_applies_every_command() {
         let clients = 1;
         let commands = 300;
         run::<Node>(trial, Roles::new(servers, clients), |cluster| cluster.must_answer_all(commands))
+    });
+
+    // A client writes the empty value to the empty key, and reads it back. Neither command is a no-op.
+    Campaign::new(this_test!()).seeds(1).run(|trial| {
+        let clients = 1;
+        let roles = Roles::new(servers, clients).workload(Workload::EmptyStrings).requests(2);
+        run::<Node>(trial, roles, |cluster| cluster.must_answer_all(roles.requests))
+    });
+
+    // The last commands of 9 clients wait for one earlier slot. Its decision must let the servers apply all of
+    // them, because no further command arrives (invariants 10 and 11).
+    Campaign::new(this_test!()).seeds(3).run(|trial| {
+        let clients = 10;
+        let mut roles = Roles::new(servers, clients).requests(2);
+        roles.think_time = Micros(500_000);
+        run::<Node>(trial, roles, |cluster| {
+            cluster.must_answer_all(1);
+
+            overtake_first_command(cluster, roles.think_time.into());
+
+            cluster.must_answer_all(1);
+            cluster.must_converge();
+        })
     });
 }
 

@@ -25,31 +25,6 @@ fn separation(cluster: &Harness<'_, Node>, one: &[NodeId], other: &[NodeId]) -> 
     Fault::Partition { sides: vec![cluster.names(one), cluster.names(other)] }
 }
 
-/// Runs until the log of `server` reaches `slot`, or for at most 100 ms.
-fn await_slot(cluster: &mut Harness<'_, Node>, server: NodeId, slot: u64) {
-    let within = Duration::from_millis(100);
-    cluster.sim.run_until(within, |sim| status(sim, server).is_some_and(|status| status.last_slot >= slot));
-}
-
-/// Makes the followers miss the command of the first client, and receive that of the second. In a design that
-/// accepts slots out of order, their logs then have a gap.
-fn leave_gap(cluster: &mut Harness<'_, Node>, leader: NodeId, followers: &[NodeId]) {
-    let first_pause = cluster.pause(cluster.clients[0]);
-    let second_pause = cluster.pause(cluster.clients[1]);
-    cluster.sim.run_for(Duration::from_millis(100));
-    let gap = cluster.status(leader).map_or(0, |status| status.last_slot) + 1;
-
-    let fault = separation(cluster, &[leader], followers);
-    let outage = cluster.sim.begin(fault);
-    cluster.sim.end(first_pause);
-    await_slot(cluster, leader, gap);
-    cluster.sim.run_for(MAX_DELAY);
-    cluster.sim.end(outage);
-
-    cluster.sim.end(second_pause);
-    await_slot(cluster, followers[0], gap + 1);
-}
-
 /// Makes two servers run for election at the same time. Every other server receives the requests of both, and
 /// neither receives those of its rival.
 fn run_as_rivals(cluster: &mut Harness<'_, Node>, rivals: [NodeId; 2]) {
@@ -73,6 +48,24 @@ fn run_as_rivals(cluster: &mut Harness<'_, Node>, rivals: [NodeId; 2]) {
     });
     cluster.sim.end(delay);
     cluster.sim.run_for(4 * MAX_DELAY);
+}
+
+/// Lets `candidate` lose elections for 4 minutes, with a clock that runs twice as fast. All other nodes are
+/// paused meanwhile, so that the run has few events.
+fn lose_elections(cluster: &mut Harness<'_, Node>, candidate: NodeId) {
+    let others = [cluster.others(candidate), cluster.clients.clone()].concat();
+    let fault = separation(cluster, &[candidate], &others);
+    let outage = cluster.sim.begin(fault);
+    let pauses: Vec<_> = others.iter().map(|node| cluster.pause(*node)).collect();
+    let speed_percent = 200;
+    let fast_clock = cluster.set_clock_speed(candidate, speed_percent);
+
+    // The outage ends early for a design with very frequent timers, which would exceed the run's event limit.
+    let max_events = 100_000;
+    cluster.sim.run_until(Duration::from_secs(240), |sim| sim.events() > max_events);
+
+    cluster.end_all([fast_clock, outage]);
+    cluster.end_all(pauses);
 }
 
 /// One leader after another crashes, until only a bare majority is left. That majority must keep answering.
@@ -132,6 +125,26 @@ fn part_b_survives_the_failure_of_a_minority() {
             cluster.end_all(pauses);
             cluster.sim.end(outage);
 
+            cluster.must_answer_all(3);
+        })
+    });
+
+    // A follower returns after minutes of failed elections, and then the leader crashes. An election timeout
+    // that grows with the failures or with the epoch must still meet the deadline (invariant 10).
+    Campaign::new(this_test!()).seeds(3).run(|trial| {
+        let servers = 3;
+        let clients = 1;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| {
+            cluster.must_answer_all(1);
+            let first_leader = cluster.must_have_leader();
+            let follower = cluster.others(first_leader)[0];
+
+            lose_elections(cluster, follower);
+            cluster.must_answer_all(3);
+            cluster.must_converge();
+
+            let leader = cluster.must_have_leader();
+            cluster.crash(leader);
             cluster.must_answer_all(3);
         })
     });
@@ -196,6 +209,26 @@ fn part_b_majority_continues_and_minority_catches_up() {
             cluster.must_converge();
         })
     });
+
+    // The leader keeps one follower, and the client reaches all 5 servers. That follower still names the old
+    // leader, so the client must get past both to find the majority. Each seed chooses another follower.
+    Campaign::new(this_test!()).seeds(4).run(|trial| {
+        let servers = 5;
+        let clients = 1;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| {
+            cluster.must_answer_all(3);
+            let leader = cluster.must_have_leader();
+
+            let distance = 1 + (trial.seed % 4) as u32;
+            let follower = NodeId((leader.0 + distance) % servers);
+            let mut majority = cluster.others(leader);
+            majority.retain(|server| *server != follower);
+            let fault = separation(cluster, &[leader, follower], &majority);
+            cluster.sim.begin(fault);
+
+            cluster.must_answer_all(3);
+        })
+    });
 }
 
 /// The network loses and duplicates messages throughout. A straggling message arrives long after it was sent.
@@ -222,7 +255,7 @@ fn part_b_tolerates_lost_and_duplicated_messages() {
             cluster.must_answer_all(3);
             let leader = cluster.must_have_leader();
             let followers = cluster.others(leader);
-            leave_gap(cluster, leader, &followers);
+            nemesis::leave_gap(cluster, leader, &followers);
             cluster.crash(leader);
 
             // The outage is too short for another election, whose winner would propose the no-op again.

@@ -16,6 +16,7 @@ use multipaxos::rules::{LEADER_CHANGED, LOG_RECOVERED};
 use multipaxos::search::{Scope, search};
 use multipaxos::setup::{Roles, silent_storm, storm};
 use simnet::{Campaign, Delay, NetworkConditions, this_test};
+use std::time::Duration;
 
 /// Syncs that take about as long as messages, so that a crash often interrupts one.
 const SLOW_SYNC: Delay = Delay::Uniform { min_us: 1_000, max_us: 15_000 };
@@ -72,6 +73,31 @@ fn part_c_answered_write_survives_a_power_failure() {
 
             cluster.crash_and_restart(&cluster.servers.clone());
             cluster.must_have_leader();
+        })
+    });
+
+    // A new leader fills a gap with a no-op, and then the power fails. The no-op must be as durable as a command
+    // (invariant 5), because the old leader still has another value for that slot.
+    Campaign::new(this_test!()).seeds(12).reaching(&[LEADER_CHANGED]).run(|trial| {
+        let servers = 3;
+        let clients = 2;
+        run::<Node>(trial, Roles::new(servers, clients), |cluster| {
+            cluster.must_answer_all(3);
+            let old_leader = cluster.must_have_leader();
+            let followers = cluster.others(old_leader);
+            nemesis::leave_gap(cluster, old_leader, &followers);
+            let crash = cluster.crash(old_leader);
+
+            // The clients are paused, because the sync of a later command would also cover the no-op.
+            let pauses = [cluster.pause(cluster.clients[0]), cluster.pause(cluster.clients[1])];
+            cluster.must_have_leader();
+            let time_to_decide = Duration::from_millis(100);
+            cluster.sim.run_for(time_to_decide);
+
+            cluster.crash_and_restart(&followers);
+            cluster.sim.end(crash);
+            cluster.end_all(pauses);
+            cluster.must_answer_all(1);
         })
     });
 }

@@ -84,6 +84,22 @@ fn part_d_command_that_is_retried_before_its_decision_is_executed_once() {
             cluster.must_answer_all(5);
         })
     });
+
+    // A second copy of a command is decided after its client's next command, an `Append`. Skipping that copy
+    // must leave the session unchanged, or a retry of the `Append` is executed again.
+    Campaign::new(this_test!()).seeds(3).reaching(&[LEADER_CHANGED]).run(|trial| {
+        let servers = 3;
+        let clients = 4;
+        let mut roles = Roles::new(servers, clients).workload(Workload::Mixed);
+        roles.workload_seed = trial.seed;
+        // With many keys, another client's `Put` is unlikely to hide a repeated `Append`.
+        roles.keys = 40;
+        run::<Node>(trial, roles, |cluster| {
+            cluster.must_answer_all(1);
+            nemesis::revive_old_command(cluster);
+            cluster.must_answer_all(1);
+        })
+    });
 }
 
 /// All servers restart between the execution of a command and its retry, so they must recover the sessions.

@@ -1,6 +1,6 @@
 //! Explains the usual violations of linearizability with two or three commands. Provided code.
 //!
-//! Every written value that is not empty is unique, so a response shows which writes it has observed.
+//! Every written value is unique, so a response shows which writes it has observed.
 
 use crate::store::{Command, Response};
 use simnet::history::{History, Operation};

@@ -12,10 +12,7 @@ mod elections;
 mod moments;
 mod restarts;
 
-pub use clients::{
-    delay_confirmations, delay_responses, leave_gap, read_from_new_leader, replay_old_messages,
-    revive_old_command,
-};
+pub use clients::{delay_confirmations, delay_responses, read_from_new_leader, replay_old_messages};
 pub use elections::{delay_votes, isolate_followers, reelect_leader};
 pub use restarts::{crash_during_repair, delay_candidate, delay_proposal};
 

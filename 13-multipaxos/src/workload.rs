@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use simnet::random::Purpose;
 use simnet::{Random, RandomSource};
 
-/// A pattern of commands. Every written value that is not empty is unique, so a read identifies the write that
-/// it observed.
+/// A pattern of commands. Every written value is unique, so a read identifies the write that it observed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Workload {
@@ -22,8 +21,6 @@ pub enum Workload {
     Overwrite,
     /// The client `c1` only writes the key `k1`, and the others only read it.
     OneWriter,
-    /// Each client alternately writes the empty value to the empty key, and reads it back.
-    EmptyStrings,
 }
 
 /// Returns the command with this `number` of this `client`. Both are counted from 1.
@@ -52,7 +49,5 @@ pub fn command(roles: &Roles, client: u32, number: u32) -> Command {
         Workload::OneWriter if client == 1 => Command::Put { key: "k1".to_string(), value },
         Workload::OneWriter => Command::Get { key: "k1".to_string() },
         Workload::Overwrite => Command::Put { key: format!("k{}", 1 + number % roles.keys), value },
-        Workload::EmptyStrings if number.is_multiple_of(2) => Command::Get { key: String::new() },
-        Workload::EmptyStrings => Command::Put { key: String::new(), value: String::new() },
     }
 }

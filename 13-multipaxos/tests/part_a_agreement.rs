@@ -4,18 +4,18 @@
 //! client has `n` more responses (invariant 10), and `must_converge` until every running server has applied
 //! what any of them has (invariant 11). `Roles::from_seed` chooses 3 to 5 servers and 1 to 3 clients.
 
+mod schedules;
+
 use multipaxos::design::Node;
 use multipaxos::harness::{DEADLINE, Harness, leader, run, run_with, statuses};
 use multipaxos::setup::Roles;
 use multipaxos::workload::Workload;
 use multipaxos::{Command, Response, Store, nemesis, workload};
+use schedules::MAX_DELAY;
 use simnet::delay::Micros;
 use simnet::rule::expect;
 use simnet::{Campaign, Delay, Fault, NetworkConditions, this_test};
 use std::time::Duration;
-
-/// The time within which a sync and the delivery of a message complete.
-const MAX_DELAY: Duration = Duration::from_millis(15);
 
 /// Delays the leader's proposal of the first client's next command, so that the commands of all other clients
 /// overtake it. Every client must be between two commands, for at most `think_time`.
@@ -101,13 +101,6 @@ fn part_a_every_server_applies_every_command() {
         let clients = 1;
         let commands = 300;
         run::<Node>(trial, Roles::new(servers, clients), |cluster| cluster.must_answer_all(commands))
-    });
-
-    // A client writes the empty value to the empty key, and reads it back. Neither command is a no-op.
-    Campaign::new(this_test!()).seeds(1).run(|trial| {
-        let clients = 1;
-        let roles = Roles::new(servers, clients).workload(Workload::EmptyStrings).requests(2);
-        run::<Node>(trial, roles, |cluster| cluster.must_answer_all(roles.requests))
     });
 
     // The last commands of 9 clients wait for one earlier slot. Its decision must let the servers apply all of

@@ -7,23 +7,18 @@
 //! solution. Your design passes without them. `reaching_often(n, …)` asks for each goal `n` times, summed
 //! over all seeds.
 
+mod schedules;
+
 use multipaxos::design::Node;
 use multipaxos::harness::{Harness, run, run_with, status};
 use multipaxos::nemesis;
 use multipaxos::rules::{LEADER_CHANGED, VALUE_REPLACED};
 use multipaxos::search::{Scope, search};
 use multipaxos::setup::{Roles, silent_storm, storm};
+use schedules::{MAX_DELAY, leave_gap, separation};
 use simnet::fault::Late;
 use simnet::{Campaign, Chance, Delay, Fault, NetworkConditions, NodeId, this_test};
 use std::time::Duration;
-
-/// The time within which a sync and the delivery of a message complete.
-const MAX_DELAY: Duration = Duration::from_millis(15);
-
-/// Returns a fault that drops the messages between `one` and `other`. Other nodes still reach both groups.
-fn separation(cluster: &Harness<'_, Node>, one: &[NodeId], other: &[NodeId]) -> Fault {
-    Fault::Partition { sides: vec![cluster.names(one), cluster.names(other)] }
-}
 
 /// Makes two servers run for election at the same time. Every other server receives the requests of both, and
 /// neither receives those of its rival.
@@ -255,7 +250,7 @@ fn part_b_tolerates_lost_and_duplicated_messages() {
             cluster.must_answer_all(3);
             let leader = cluster.must_have_leader();
             let followers = cluster.others(leader);
-            nemesis::leave_gap(cluster, leader, &followers);
+            leave_gap(cluster, leader, &followers);
             cluster.crash(leader);
 
             // The outage is too short for another election, whose winner would propose the no-op again.

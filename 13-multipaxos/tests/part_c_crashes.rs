@@ -9,6 +9,8 @@
 //! `with_crashes` lets storms and randomly chosen attacks crash servers. A nemesis that a test calls in order
 //! to crash servers does so with or without it.
 
+mod schedules;
+
 use multipaxos::design::Node;
 use multipaxos::harness::{run, run_with};
 use multipaxos::nemesis;
@@ -85,7 +87,7 @@ fn part_c_answered_write_survives_a_power_failure() {
             cluster.must_answer_all(3);
             let old_leader = cluster.must_have_leader();
             let followers = cluster.others(old_leader);
-            nemesis::leave_gap(cluster, old_leader, &followers);
+            schedules::leave_gap(cluster, old_leader, &followers);
             let crash = cluster.crash(old_leader);
 
             // The clients are paused, because the sync of a later command would also cover the no-op.

@@ -12,6 +12,8 @@
 //! `cluster.block` begins a fault like `cluster.sim.begin`, but in half of the cases the blocked messages are
 //! delivered when the fault ends.
 
+mod schedules;
+
 use multipaxos::design::Node;
 use multipaxos::harness::{Harness, run};
 use multipaxos::nemesis;
@@ -96,7 +98,7 @@ fn part_d_command_that_is_retried_before_its_decision_is_executed_once() {
         roles.keys = 40;
         run::<Node>(trial, roles, |cluster| {
             cluster.must_answer_all(1);
-            nemesis::revive_old_command(cluster);
+            schedules::revive_old_command(cluster, &roles);
             cluster.must_answer_all(1);
         })
     });

@@ -1,14 +1,12 @@
 //! Schedules that deliver the clients' requests and responses late. Provided code.
 
-use super::moments::{MAX_DELAY, await_response, await_response_to, await_slot, await_successor};
+use super::moments::{MAX_DELAY, await_response, await_response_to, await_successor};
 use super::{cut, separate};
 use crate::harness::{Harness, leader};
 use crate::interface::Design;
-use crate::store::Command;
-use crate::workload;
 use simnet::delay::Micros;
 use simnet::fault::Late;
-use simnet::{Fault, NodeId, RandomSource};
+use simnet::{Fault, RandomSource};
 use std::time::Duration;
 
 /// Delays every message to a client for so long that the client retries. The response to the retry then
@@ -105,80 +103,4 @@ pub fn delay_confirmations<D: Design>(cluster: &mut Harness<'_, D>) {
     cluster.sim.end(confirmations);
     cluster.run_for(3 * MAX_DELAY);
     cluster.end_all(faults);
-}
-
-/// Makes the followers miss the command of the first client, and receive that of the second. In a design that
-/// accepts slots out of order, their logs then have a gap.
-pub fn leave_gap<D: Design>(cluster: &mut Harness<'_, D>, leader: NodeId, followers: &[NodeId]) {
-    let first_pause = cluster.pause(cluster.clients[0]);
-    let second_pause = cluster.pause(cluster.clients[1]);
-    cluster.run_for(Duration::from_millis(100));
-    let gap = cluster.status(leader).map_or(0, |status| status.last_slot) + 1;
-
-    let outage = separate(cluster, &[leader], followers);
-    cluster.sim.end(first_pause);
-    await_slot(cluster, leader, gap);
-    cluster.run_for(MAX_DELAY);
-    cluster.sim.end(outage);
-
-    cluster.sim.end(second_pause);
-    await_slot(cluster, followers[0], gap + 1);
-}
-
-/// Lets a deposed leader bring a copy of a client's command into the log, after that client's next command. The
-/// next command is an `Append` whose response is lost, so the client retries it after the copy is applied.
-///
-/// The cluster must have 3 servers and at least 3 clients, and the workload must be
-/// [`Mixed`](crate::workload::Workload::Mixed).
-pub fn revive_old_command<D: Design>(cluster: &mut Harness<'_, D>) {
-    let servers = cluster.servers.clone();
-    let client = cluster.clients[0];
-    let other_clients = cluster.clients[1..].to_vec();
-
-    // Each client is paused between two commands, so its next command goes to the current leader.
-    let mut other_pauses = Vec::new();
-    for other in &other_clients {
-        await_response_to(cluster, *other);
-        other_pauses.push(cluster.pause(*other));
-    }
-    stop_two_commands_before_append(cluster);
-    let pause = cluster.pause(client);
-
-    // Only the old leader stores the next commands. Those of the other clients take the first slots.
-    let old_leader = cluster.must_have_leader();
-    let followers = cluster.others(old_leader);
-    let minority = [&other_clients[..], &[old_leader]].concat();
-    let partition = separate(cluster, &minority, &followers);
-    cluster.end_all(other_pauses);
-    cluster.run_for(2 * MAX_DELAY);
-    cluster.sim.end(pause);
-
-    // The successor decides the client's command and its `Append` in those first slots.
-    cluster.must_answer(&[client], 1);
-    let responses = cut(cluster, &servers, &[client], Late::Never);
-    cluster.run_for(Duration::from_millis(100));
-
-    // The next election needs the old leader. In Multi-Paxos, its copy is then proposed again.
-    let successor = cluster.must_have_leader();
-    let crash = cluster.crash(successor);
-    cluster.sim.end(partition);
-    cluster.must_answer(&other_clients, 1);
-    cluster.end_all([responses, crash]);
-}
-
-/// Runs until the first client has just received a response, and its command after the next is an `Append`.
-fn stop_two_commands_before_append<D: Design>(cluster: &mut Harness<'_, D>) {
-    let client = cluster.clients[0];
-    let client_number = 1;
-    let answered = cluster.answered(client);
-
-    let mut responses = 1;
-    loop {
-        let command = workload::command(&cluster.roles, client_number, answered + responses + 2);
-        if matches!(command, Command::Append { .. }) {
-            break;
-        }
-        responses += 1;
-    }
-    cluster.must_answer(&[client], responses);
 }

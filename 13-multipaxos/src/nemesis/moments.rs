@@ -98,12 +98,6 @@ pub(super) fn await_successor<D: Design>(cluster: &mut Harness<'_, D>, epoch: u6
     if led > epoch { Some(node) } else { None }
 }
 
-/// Runs until the log of `node` reaches `slot`, or for at most 100 ms.
-pub(super) fn await_slot<D: Design>(cluster: &mut Harness<'_, D>, node: NodeId, slot: u64) {
-    let within = Duration::from_millis(100);
-    cluster.run_until(within, |sim| status(sim, node).is_some_and(|status| status.last_slot >= slot));
-}
-
 /// Runs until the end of the log of `node` changes.
 pub(super) fn await_log_change<D: Design>(cluster: &mut Harness<'_, D>, node: NodeId) {
     let before = end_of_log(cluster.sim, node);

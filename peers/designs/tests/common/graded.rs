@@ -3,6 +3,8 @@
 //! The tests import `multipaxos::design::Node`. Each test binary takes the name `multipaxos`, and re-exports the
 //! lab with another `design` module.
 
+#![allow(clippy::duplicate_mod, reason = "each file of tests declares the module of shared schedules")]
+
 #[path = "../../../../13-multipaxos/tests/part_a_agreement.rs"]
 mod part_a_agreement;
 #[path = "../../../../13-multipaxos/tests/part_b_failover.rs"]

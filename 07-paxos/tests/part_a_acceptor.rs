@@ -161,7 +161,11 @@ fn part_a_promises_each_higher_ballot() {
 #[test]
 fn part_a_refuses_a_prepare_below_its_promise() {
     let mut acceptor = acceptor();
-    acceptor.receive(P2, prepare(5, P2));
+    for rule in [PROMISE_RULE, "phase 1b: a repeated Prepare is answered again"] {
+        let sent = acceptor.receive(P2, prepare(5, P2));
+        expect(rule, sent, &[(P2, promise(5, P2, None))]);
+    }
+
     let sent = acceptor.receive(P1, prepare(4, P1));
     let nack = Message::Nack { ballot: ballot(4, P1), promised: ballot(5, P2) };
     expect("(4) a ballot below the promise is refused with a Nack", sent, &[(P1, nack)]);

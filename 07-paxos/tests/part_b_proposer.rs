@@ -520,7 +520,7 @@ fn part_b_gets_its_value_chosen_through_a_lossy_network() {
     // `firing` requires each of the named faults to take effect in at least one run.
     Campaign::new(this_test!()).seeds(300).firing(&["drop", "duplicate", "reorder"]).run(|trial| {
         let mut sim = test_case.begin(trial);
-        let rule = "a proposer retransmits until a majority has replied";
+        let rule = "one proposer and its acceptors decide although messages are lost";
         // Each message arrives with probability 0.7, so a round trip succeeds with 0.7 × 0.7 = 0.49. The
         // resend timeout is 40 ms, so 10 s allow for 250 attempts.
         sim.must_reach(rule, Duration::from_secs(10), |sim| setup::all_know(sim, &clients));

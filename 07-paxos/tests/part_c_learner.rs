@@ -170,6 +170,15 @@ fn next_ballot(solo: &mut Solo<Node>) -> Ballot {
     ballot
 }
 
+/// Checks that the ballot after a rejection is not the `rejected` one.
+#[track_caller]
+fn expect_new_ballot(rejected: Ballot, next: Ballot) {
+    assert!(
+        next != rejected,
+        "rule broken: (7) a ballot is never reused\n  expected: a ballot above the rejected {rejected}\n  got: {next}"
+    );
+}
+
 /// Fires the timers of a proposer that is backing off, up to `Timer::BackOff`. Returns the messages that it
 /// sends then.
 #[track_caller]
@@ -287,6 +296,9 @@ fn part_c_ignores_a_nack_of_a_ballot_that_is_over() {
     let promised = Ballot { round: 6, proposer: NodeId(7) };
     solo.receive(A[0], Message::Nack { ballot: first, promised });
     let second = next_ballot(&mut solo);
+    expect_new_ballot(first, second);
+    // The client repeats its request, so it waits for this ballot in any case.
+    solo.receive(CLIENT, Message::Request { value: Value::from("red") });
 
     // A delayed Nack of the first ballot must not affect the second, even if its promise is above both.
     let above_both = Ballot { round: second.round + 1, ..promised };
@@ -353,6 +365,11 @@ fn part_c_goes_through_phase_1_again_after_a_lost_duel() {
         "rule broken: (8) each ballot starts with phase 1\n  expected: Prepares\n  got: {}",
         describe(&sent)
     );
+    for sent in &sent {
+        if let Message::Prepare { ballot } = sent.message {
+            expect_new_ballot(first, ballot);
+        }
+    }
 
     // Delayed promises for the first ballot do not count for the second, even if all 3 acceptors send them.
     for acceptor in &A[..3] {

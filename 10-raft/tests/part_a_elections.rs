@@ -705,7 +705,10 @@ fn part_a_only_a_granted_vote_restarts_the_election_timer() {
     member.advance(ELECTION);
     let before = election_timer(&member);
 
-    member.receive(NodeId(2), request_vote(Term(4), at(1, 9)));
+    let sent = member.receive(NodeId(2), request_vote(Term(4), at(1, 9)));
+    let is_granted = sent.iter().any(|sent| matches!(sent.message, Message::Vote { granted: true, .. }));
+    let rule = "election restriction (§5.4.1): a vote needs an up-to-date log";
+    expect_that(rule, "no vote for a log whose last term is lower than the voter's", !is_granted, &sent);
     let rule = "refusing a vote does not restart the election timer (Figure 2)";
     expect_value(rule, "timer fires in", before, election_timer(&member));
 

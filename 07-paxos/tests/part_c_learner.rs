@@ -297,7 +297,7 @@ fn part_c_ignores_a_nack_of_a_ballot_that_is_over() {
     solo.receive(A[0], Message::Nack { ballot: first, promised });
     let second = next_ballot(&mut solo);
     expect_new_ballot(first, second);
-    // The client repeats its request, so it waits for this ballot in any case.
+    // The client repeats its request, so the checks below do not depend on whether the proposer has kept it.
     solo.receive(CLIENT, Message::Request { value: Value::from("red") });
 
     // A delayed Nack of the first ballot must not affect the second, even if its promise is above both.

@@ -109,7 +109,7 @@ fn count_outputs(sim: &Sim<Node>, is_counted: fn(&Output) -> bool) -> usize {
     sim.outputs().iter().filter(|timed| is_counted(&timed.output)).count()
 }
 
-/// Runs a job with a map task for each worker of a large cluster. All of them must start before the first ends.
+/// Runs a job with a map task for each worker of a large cluster. All of them must start at about the same time.
 fn run_on_a_large_cluster(trial: &Trial) -> Sim<Node> {
     const WORKERS: usize = 70;
 

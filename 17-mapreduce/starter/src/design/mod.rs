@@ -32,8 +32,9 @@
 //!   `words` is the sum of the `words` of the M map tasks. A worker never has to exit.
 //! - Without faults, each task is executed once, and no worker stays idle for longer than the timeout while a
 //!   task is ready. That also holds if the workers differ in speed. (Part E adds backups.) The tests
-//!   see a reduce task start only after its shuffle. So in a job with a few small splits, idle workers have 3
-//!   timeouts from the end of the last map task to start their reduce tasks.
+//!   see a reduce task start only after its shuffle. In a job with up to 6 small splits, idle workers
+//!   therefore have 3 timeouts from the end of the last map task to start their reduce tasks: one to get the
+//!   task, and two for the mapper's report and the shuffle.
 //! - A message has at most one region. One to or from the coordinator has none, but may have a few numbers
 //!   for each task.
 //!

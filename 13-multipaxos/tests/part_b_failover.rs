@@ -17,7 +17,7 @@ use multipaxos::search::{Scope, search};
 use multipaxos::setup::{Roles, silent_storm, storm};
 use schedules::{MAX_DELAY, leave_gap, separation};
 use simnet::fault::Late;
-use simnet::{Campaign, Chance, Delay, Fault, NetworkConditions, NodeId, this_test};
+use simnet::{Campaign, Chance, Delay, NetworkConditions, NodeId, this_test};
 use std::time::Duration;
 
 /// Makes two servers run for election at the same time. Every other server receives the requests of both, and

@@ -96,7 +96,7 @@ fn practical_point_rejects_tags_that_the_crate_would_corrupt() {
 }
 
 #[tokio::test]
-async fn practical_write_sends_fewest_batches_in_order() {
+async fn practical_write_sends_full_batches_in_order() {
     let server = Server::start([]);
     let mut database = database(&server.url());
     database.bucket = "other".to_string();

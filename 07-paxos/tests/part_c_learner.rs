@@ -175,7 +175,7 @@ fn next_ballot(solo: &mut Solo<Node>) -> Ballot {
 fn expect_new_ballot(rejected: Ballot, next: Ballot) {
     assert!(
         next != rejected,
-        "rule broken: (7) a ballot is never reused\n  expected: a ballot above the rejected {rejected}\n  got: {next}"
+        "rule broken: (7) a ballot is never reused\n  expected: a ballot other than the rejected {rejected}\n  got: {next}"
     );
 }
 

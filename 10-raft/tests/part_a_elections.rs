@@ -712,7 +712,9 @@ fn part_a_only_a_granted_vote_restarts_the_election_timer() {
     let rule = "refusing a vote does not restart the election timer (Figure 2)";
     expect_value(rule, "timer fires in", before, election_timer(&member));
 
-    member.receive(NodeId(2), request_vote(Term(5), at(2, 2)));
+    let sent = member.receive(NodeId(2), request_vote(Term(5), at(2, 2)));
+    let rule = "a member can vote again in a later term, for a candidate with an up-to-date log";
+    expect_value(rule, "granted:", Some(true), vote_in(&sent).map(|reply| reply.granted));
     expect_timer_is_restarted("granting a vote restarts the election timer (Figure 2)", &member);
 }
 

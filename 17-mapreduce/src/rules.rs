@@ -243,3 +243,31 @@ fn describe_line(file: &str, lines: &[impl AsRef<str>], index: usize) -> String 
         None => format!("{file} ends after line {index}"),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the violation for `file`, as the only output file of a word count of two splits.
+    fn violation_for(file: &str) -> Violation {
+        let input = vec!["ant bee ant".into(), "ant cat".into()];
+        let roles = Roles { maps: 2, reduces: 1, input: Some(input), ..Roles::default() };
+        Invariants::new(&roles).check_file(0, file).expect_err("the file is wrong")
+    }
+
+    #[test]
+    #[ignore = "needs the finished lab"]
+    fn wrong_count_shows_the_occurrences_of_its_key() {
+        let violation = violation_for("ant 9\nbee 1\ncat 1\n");
+
+        assert!(violation.expected.ends_with("`ant` occurs 2 times in split 0, 1 time in split 1"));
+        assert!(!violation.got.contains("split"), "no single split explains it: {}", violation.got);
+    }
+
+    #[test]
+    #[ignore = "needs the finished lab"]
+    fn wrong_counts_name_the_split_that_is_missed_or_repeated() {
+        assert!(violation_for("ant 2\nbee 1\n").got.ends_with("if split 1 is missed"));
+        assert!(violation_for("ant 5\nbee 2\ncat 1\n").got.ends_with("if split 0 is counted twice"));
+    }
+}

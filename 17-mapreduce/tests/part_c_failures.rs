@@ -4,7 +4,7 @@ mod harness;
 
 use harness::{
     DEADLINE, LateDuplicates, TIMEOUT, begin, executions, finish, finish_within, is_map_start,
-    is_reduce_start, job, limit_executions, restart, wait_for, wait_for_map,
+    is_reduce_start, job, limit_executions, restart, wait_for, wait_for_map, wait_for_start,
 };
 use mapreduce::{Node, Output, Roles, Task};
 use serde_json::{Value, json};
@@ -41,12 +41,7 @@ fn crash_during_a_task(sim: &mut Sim<Node>, restarts: bool) -> Option<NodeId> {
     if restarts {
         sim.restart(victim);
     }
-    wait_for(
-        sim,
-        REASSIGNED,
-        3 * TIMEOUT,
-        |timed| matches!(timed.output, Output::Started { task: started, .. } if started == task),
-    )?;
+    wait_for_start(sim, REASSIGNED, 3 * TIMEOUT, task)?;
     Some(victim)
 }
 
@@ -66,7 +61,7 @@ fn kill_the_workers_of_one_task(trial: &Trial) -> Sim<Node> {
     for _ in 0..CRASHES {
         sim.run_for(TIMEOUT);
         sim.crash(mapper, DiskOutcome::LoseUnsynced);
-        let next = wait_for(&mut sim, REASSIGNED, 3 * TIMEOUT, |timed| is_map_start(&timed.output));
+        let next = wait_for_start(&mut sim, REASSIGNED, 3 * TIMEOUT, Task::Map(0));
         let Some(next) = next else { return sim };
         mapper = next;
     }

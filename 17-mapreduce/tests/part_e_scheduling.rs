@@ -5,6 +5,7 @@ mod harness;
 use harness::{
     DEADLINE, TIMEOUT, begin, executions, finish, finish_within, is_map_start, is_reduce_start,
     limit_executions, lose_map_output, restart, steps_of, wait_for, wait_for_map, wait_for_reduce,
+    wait_for_start,
 };
 use mapreduce::{Node, Output, Roles, Task};
 use serde_json::{Value, json};
@@ -98,16 +99,6 @@ fn job_with_spare_workers(slow_tasks: &str) -> Value {
 
 fn is_straggler(sim: &Sim<Node>, node: NodeId) -> bool {
     sim.name(node) == "w1"
-}
-
-/// Runs until `task` starts again, and returns its worker.
-fn wait_for_start(sim: &mut Sim<Node>, rule: &str, deadline: Duration, task: Task) -> Option<NodeId> {
-    wait_for(
-        sim,
-        rule,
-        deadline,
-        |timed| matches!(timed.output, Output::Started { task: started, .. } if started == task),
-    )
 }
 
 /// The straggler's task, and the workers of its two executions.

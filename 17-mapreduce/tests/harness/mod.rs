@@ -53,6 +53,32 @@ pub fn wait_for(
     node
 }
 
+/// Runs until `task` starts again, and returns its worker. If it misses `deadline`, the report has its earlier steps.
+pub fn wait_for_start(sim: &mut Sim<Node>, rule: &str, deadline: Duration, task: Task) -> Option<NodeId> {
+    let mut seen = sim.outputs().len();
+    let mut worker = None;
+    let has_started = |sim: &Sim<Node>| {
+        for timed in &sim.outputs()[seen..] {
+            if matches!(timed.output, Output::Started { task: started, .. } if started == task) {
+                worker = Some(timed.node);
+            }
+        }
+        seen = sim.outputs().len();
+        worker.is_some()
+    };
+
+    sim.must_reach_explained(rule, deadline, has_started, &|sim, node| missing_start(sim, node, task));
+    worker
+}
+
+/// Describes the start of `task` that is overdue, if `node` is the coordinator, which must cause it.
+fn missing_start(sim: &Sim<Node>, node: NodeId, task: Task) -> Option<String> {
+    if sim.name(node) != "coord" {
+        return None;
+    }
+    Some(format!("another start of {task} ({})", steps_of(sim, task).replace('\n', "; ")))
+}
+
 /// Runs until the next execution of a map task starts, and returns its worker.
 pub fn wait_for_map(sim: &mut Sim<Node>) -> Option<NodeId> {
     wait_for(sim, "a map task starts", DEADLINE, |timed| is_map_start(&timed.output))

@@ -93,6 +93,7 @@ impl Setup for BankRoles {
     type Rules = Money;
 
     const PROTOCOL: &'static str = "bank";
+    // A stored experiment may use this name for the protocol.
     const ALIASES: &'static [&'static str] = &["snapshot"];
     const STORM_TEST: &'static str = "part_d_snapshots_add_up_in_any_weather_that_keeps_order";
     const GOAL: &'static str = COMPLETED;

@@ -7,7 +7,7 @@
 
 use super::upload::{Upload, UploadedFile, name_of};
 use crate::teach::grade::platform::account::{Account, Platform, Submitter};
-use crate::teach::grade::platform::roster::{self, Roster};
+use crate::teach::grade::platform::roster::Roster;
 use anyhow::{Context, Result};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -72,7 +72,7 @@ pub fn take_uploads(listing: &mut Vec<PathBuf>) -> Result<Vec<Upload>> {
 
 fn from_gradescope(index: &Path, listing: &mut Vec<PathBuf>) -> Result<Vec<Upload>> {
     // Gradescope joins one YAML document per submission, and leaves some of their markers in the file.
-    let text = roster::read_text(index)?;
+    let text = simnet::text::read(index)?;
     let lines: Vec<&str> =
         text.lines().map(|line| if matches!(line.trim_end(), "---" | "...") { "" } else { line }).collect();
     let submissions: BTreeMap<String, GradescopeSubmission> = serde_yaml_ng::from_str(&lines.join("\n"))?;

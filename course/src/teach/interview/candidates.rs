@@ -62,7 +62,7 @@ fn analyze(files: &Files, given: &BTreeMap<String, String>) -> Result<OwnCode> {
     let mut texts = BTreeMap::new();
     for (path, bytes) in files {
         let Some(file) = path.strip_prefix("src/") else { continue };
-        // The compiler accepts only UTF-8, so a file in another encoding is not a module of the submission.
+        // Every module of a submission that compiles is UTF-8, so no other encoding needs decoding.
         let (text, _) = UTF_8.decode_with_bom_removal(bytes);
         let text = text.replace("\r\n", "\n");
         if text.len() > MAX_FILE_BYTES || depth_bound(&text) > MAX_DEPTH {

@@ -145,3 +145,20 @@ fn as_file_name(text: &str) -> String {
         text.trim_start_matches('.').chars().filter(|c| !c.is_control() && !matches!(c, '/' | '\\'));
     allowed.take(MAX_LABEL_CHARS).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn index_in_windows_1252_is_refused() {
+        let download = tempfile::tempdir().unwrap();
+        let index = download.path().join(GRADESCOPE_INDEX);
+        std::fs::write(&index, b"submission_1:\n  :submitters:\n  - :name: Zo\xeb\n").unwrap();
+
+        let Err(error) = take_uploads(&mut vec![index]) else { panic!("the index was accepted") };
+
+        let message = format!("{error:#}");
+        assert!(message.contains(GRADESCOPE_INDEX) && message.contains("UTF-8"), "{message}");
+    }
+}

@@ -10,6 +10,7 @@ The release's own tool generates the students' files. The script needs Python 3.
 from __future__ import annotations
 
 import difflib
+import re
 import shlex
 import shutil
 import sys
@@ -86,8 +87,17 @@ def code_lines(text: str) -> Counter[str]:
     return Counter(line for line in lines if line and not line.startswith("//"))
 
 
+def stub_has_changed(lab: Lab, file: Path) -> bool:
+    """Returns whether `file` is a whole-file task of the release whose stub has changed since."""
+    released, current = (root / lab.directory / "starter" / file for root in (RELEASE, ROOT))
+    return released.exists() and released.read_bytes() != current.read_bytes()
+
+
 def check_update(lab: Lab, work: Sources) -> None:
-    """Updates a workspace of the release that contains `work`. The student must have nothing to merge."""
+    """Updates a workspace of the release that contains `work`. The student must have nothing to merge.
+
+    The solution of a whole-file task replaces its stub, so a changed stub may be saved beside it.
+    """
     workspace = released_starter(lab, "released")
     given = sources_in(workspace, lab)
     for file, text in work.items():
@@ -97,9 +107,15 @@ def check_update(lab: Lab, work: Sources) -> None:
     result = run(shlex.join(["cargo", "course", "starter", str(workspace), "--update"]), ROOT)
     result.expect()
 
-    if ": conflict;" in result.output:
-        raise result.failure("no conflict")
     updated = sources_in(workspace, lab)
+    changed_stubs = {f"{lab.directory}/{file}" for file in work if stub_has_changed(lab, file)}
+    for path in re.findall(r"(\S+): conflict;", result.output):
+        if path not in changed_stubs:
+            raise result.failure(f"no conflict in {path}")
+        file = Path(path).relative_to(lab.directory)
+        if updated[file] != work[file] or not (workspace / f"{path}.new").exists():
+            raise result.failure(f"an unchanged {path}, with the new stub beside it")
+
     for file, text in work.items():
         written = code_lines(text) - code_lines(given.get(file, ""))
         lost = written - code_lines(updated.get(file, ""))

@@ -4,6 +4,8 @@
 //! `external/` directory, and selects them in `external/commands.toml`, which the lab's tests read.
 
 use course_run::lab::Lab;
+use simnet::text;
+use std::io::BufRead;
 
 /// The directory of the programs, relative to the lab's directory.
 pub const DIR: &str = "external";
@@ -17,15 +19,39 @@ pub fn contains(lab: &Lab, file: &str) -> bool {
     lab.sheet.external_limit.is_some() && inside && !file.contains("/__pycache__/")
 }
 
-/// Returns whether the text of a commands file has anything but comments. The tests report invalid lines.
-pub fn selects_a_program(commands: &str) -> bool {
-    let mut lines = commands.trim_start_matches('\u{feff}').lines().map(str::trim);
-    lines.any(|line| !line.is_empty() && !line.starts_with('#'))
+/// Returns whether a commands file has anything but comments. The tests report a file that is invalid, or not text.
+pub fn selects_a_program(commands: &[u8]) -> bool {
+    let Ok(text) = text::decode(commands) else { return true };
+    for line in text.split(b'\n') {
+        let Ok(line) = line else { return true };
+        let line = line.trim_ascii();
+        if !line.is_empty() && !line.starts_with(b"#") {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns the time limit of each test in seconds, if this copy of `lab` selects an external program.
 pub fn limit(lab: &Lab) -> Option<u64> {
     let limit = lab.sheet.external_limit?;
     let commands = lab.read(COMMANDS)?;
-    if selects_a_program(&commands) { Some(limit) } else { None }
+    if selects_a_program(commands.as_bytes()) { Some(limit) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn selection_does_not_depend_on_the_encoding() {
+        for (commands, selects) in [("# none\r\n\r\n", false), ("# mine\r\necho = \"a\"\r\n", true)] {
+            let marked = format!("\u{feff}{commands}");
+            let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+
+            for bytes in [commands.as_bytes(), marked.as_bytes(), &utf16] {
+                assert_eq!(selects_a_program(bytes), selects, "{bytes:?}");
+            }
+        }
+    }
 }

@@ -306,7 +306,7 @@ fn external_programs(chosen: &Versions, lab: &Lab, notes: &mut Vec<String>) -> F
         chosen.iter().filter(|(file, version)| external::contains(lab, file) && !version.is_unchanged);
     let files: Files = changed.map(|(file, version)| (file.clone(), version.bytes.clone())).collect();
     if let Some(commands) = files.get(external::COMMANDS)
-        && external::selects_a_program(&String::from_utf8_lossy(commands))
+        && external::selects_a_program(commands)
     {
         return files;
     }

@@ -87,16 +87,19 @@ def code_lines(text: str) -> Counter[str]:
     return Counter(line for line in lines if line and not line.startswith("//"))
 
 
-def stub_has_changed(lab: Lab, file: Path) -> bool:
-    """Returns whether `file` is a whole-file task of the release whose stub has changed since."""
-    released, current = (root / lab.directory / "starter" / file for root in (RELEASE, ROOT))
-    return released.exists() and released.read_bytes() != current.read_bytes()
+def changed_stub(lab: Lab, file: Path) -> str | None:
+    """Returns today's stub of `file`, if that is a whole-file task of the release whose stub has changed since."""
+    released = RELEASE / lab.directory / "starter" / file
+    current = ROOT / lab.directory / "starter" / file
+    if not released.exists() or not current.exists() or released.read_bytes() == current.read_bytes():
+        return None
+    return current.read_text(encoding="utf-8")
 
 
 def check_update(lab: Lab, work: Sources) -> None:
     """Updates a workspace of the release that contains `work`. The student must have nothing to merge.
 
-    The solution of a whole-file task replaces its stub, so a changed stub may be saved beside it.
+    The solution of a whole-file task replaces its stub, so a changed stub is saved beside it.
     """
     workspace = released_starter(lab, "released")
     given = sources_in(workspace, lab)
@@ -108,13 +111,22 @@ def check_update(lab: Lab, work: Sources) -> None:
     result.expect()
 
     updated = sources_in(workspace, lab)
-    changed_stubs = {f"{lab.directory}/{file}" for file in work if stub_has_changed(lab, file)}
-    for path in re.findall(r"(\S+): conflict;", result.output):
-        if path not in changed_stubs:
-            raise result.failure(f"no conflict in {path}")
-        file = Path(path).relative_to(lab.directory)
-        if updated[file] != work[file] or not (workspace / f"{path}.new").exists():
-            raise result.failure(f"an unchanged {path}, with the new stub beside it")
+    conflicts = set(re.findall(r"(\S+): conflict;", result.output))
+    for file, text in work.items():
+        stub = changed_stub(lab, file)
+        if stub is None:
+            continue
+        path = f"{lab.directory}/{file}"
+        if text == given[file]:
+            if updated[file] != stub:
+                raise result.failure(f"the new stub in {path}")
+        else:
+            saved = workspace / f"{path}.new"
+            if updated[file] != text or not saved.exists() or saved.read_text(encoding="utf-8") != stub:
+                raise result.failure(f"an unchanged {path}, with the new stub beside it")
+            conflicts.discard(path)
+    if conflicts:
+        raise result.failure(f"no conflict in {sorted(conflicts)}")
 
     for file, text in work.items():
         written = code_lines(text) - code_lines(given.get(file, ""))

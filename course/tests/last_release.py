@@ -88,12 +88,15 @@ def code_lines(text: str) -> Counter[str]:
 
 
 def changed_stub(lab: Lab, file: Path) -> str | None:
-    """Returns today's stub of `file`, if that is a whole-file task of the release whose stub has changed since."""
+    """Returns `file` as a new starter has it, if it is a whole-file task whose stub has changed since the release."""
     released = RELEASE / lab.directory / "starter" / file
     current = ROOT / lab.directory / "starter" / file
     if not released.exists() or not current.exists() or released.read_bytes() == current.read_bytes():
         return None
-    return current.read_text(encoding="utf-8")
+
+    starter = empty_path("current")
+    run(shlex.join(["cargo", "course", "starter", str(starter), "--lab", lab.number]), ROOT).expect()
+    return sources_in(starter, lab)[file]
 
 
 def check_update(lab: Lab, work: Sources) -> None:

@@ -19,7 +19,8 @@ pub fn contains(lab: &Lab, file: &str) -> bool {
     lab.sheet.external_limit.is_some() && inside && !file.contains("/__pycache__/")
 }
 
-/// Returns whether a commands file has anything but comments. The tests report a file that is invalid, or not text.
+/// Returns whether a commands file has anything but comments. A file that is not text counts as a selection, so
+/// that it reaches the lab's tests, which report it.
 pub fn selects_a_program(commands: &[u8]) -> bool {
     let Ok(text) = text::decode(commands) else { return true };
     for line in text.split(b'\n') {
@@ -53,5 +54,14 @@ mod tests {
                 assert_eq!(selects_a_program(bytes), selects, "{bytes:?}");
             }
         }
+    }
+
+    #[test]
+    fn file_that_is_not_text_counts_as_a_selection() {
+        let gzip = b"\x1f\x8b\x08\x00";
+        let unpaired_surrogate = b"\xff\xfe#\0\n\0\x00\xd8#\0";
+
+        assert!(selects_a_program(gzip));
+        assert!(selects_a_program(unpaired_surrogate));
     }
 }

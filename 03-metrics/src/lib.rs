@@ -56,7 +56,6 @@ pub mod reader;
 pub mod recorder;
 pub mod sample;
 pub mod sink;
-#[allow(deprecated, reason = "Rust 1.99 deprecates `fetch_update`, but its successor needs Rust 1.95")]
 pub mod stamp;
 
 // This dependency only selects features, and Cargo would otherwise report it as unused.

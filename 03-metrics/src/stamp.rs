@@ -26,8 +26,7 @@ impl Stamps {
     pub fn next(&self, now_ns: i64) -> i64 {
         // solution: begin — Part B: issue strictly increasing timestamps
         let after = |last: i64| now_ns.max(last.saturating_add(1));
-        let updated = self.last.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last)));
-        let previous = updated.expect("the update never returns `None`");
+        let previous = self.last.update(Ordering::Relaxed, Ordering::Relaxed, after);
         after(previous)
         // solution: end
     }

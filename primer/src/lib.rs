@@ -6,7 +6,6 @@
 
 pub mod albums;
 pub mod asynchronous;
-#[allow(deprecated, reason = "Rust 1.99 deprecates `fetch_update`, but its successor needs Rust 1.95")]
 pub mod atomics;
 pub mod bytes;
 pub mod messages;

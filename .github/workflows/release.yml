@@ -15,8 +15,8 @@ jobs:
       - uses: actions/checkout@v5
       - name: Install Rust
         run: |
-          rustup toolchain install 1.95.0 --profile minimal
-          rustup default 1.95.0
+          rustup toolchain install 1.100.1 --profile minimal
+          rustup default 1.100.1
       - name: Build and test a static simtest
         run: .ci/package-simtest
       - name: Publish it

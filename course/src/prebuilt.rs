@@ -80,15 +80,7 @@ fn copy_units(from: &Layout, build: &Path, packages: &BTreeSet<String>) -> anyho
         if !packages.contains(&unit.package) || !unit.is_dependency() {
             continue;
         }
-        for path in &unit.paths {
-            let to = build.join(path.strip_prefix(&from.build)?);
-            if path.is_dir() {
-                copy_dir(path, &to)?;
-            } else {
-                fs::create_dir_all(to.with_file_name(""))?;
-                copy_file(path, &to)?;
-            }
-        }
+        copy_dir(&unit.directory, &build.join(unit.directory.strip_prefix(&from.build)?))?;
     }
     Ok(())
 }

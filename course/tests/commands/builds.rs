@@ -10,28 +10,26 @@ use tempfile::TempDir;
 /// A user's directory with the miniature course in `course`, and that user's settings for Cargo.
 struct Home {
     directory: TempDir,
-    /// Whether a Cargo before 1.100 uses that version's layout.
-    has_new_layout: bool,
     /// The values of `build.target-dir` and `build.build-dir`, relative to each workspace.
     target: &'static str,
     build: &'static str,
 }
 
 impl Home {
-    fn new(has_new_layout: bool, target: &'static str, build: &'static str) -> Self {
+    fn new(target: &'static str, build: &'static str) -> Self {
         let course = Fixture::new();
         course.write("simnet/README.md", "[A page that starters lack](../INSTRUCTORS.md)\n");
         course.write("simnet/src/lib.rs", "#![doc = include_str!(\"../README.md\")]\n");
         course.replace("01-counter/src/lib.rs", "pub mod", "use simnet as _;\npub mod");
 
-        let home = Home { directory: tempfile::tempdir().unwrap(), has_new_layout, target, build };
+        let home = Home { directory: tempfile::tempdir().unwrap(), target, build };
         fs::rename(course.root(), home.path("course")).unwrap();
         home
     }
 
-    /// Returns one home with Cargo's defaults up to 1.99, and one with the new layout in configured directories.
+    /// Returns one home with Cargo's defaults, and one with configured directories.
     fn both() -> [Self; 2] {
-        [Home::new(false, "target", "target"), Home::new(true, "programs", "units")]
+        [Home::new("target", "target"), Home::new("programs", "units")]
     }
 
     fn path(&self, path: &str) -> PathBuf {
@@ -40,8 +38,7 @@ impl Home {
 
     fn run(&self, command: &mut Command) -> CommandOutput {
         command.env("CARGO_TARGET_DIR", self.target).env("CARGO_BUILD_BUILD_DIR", self.build);
-        command.env("CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT", self.has_new_layout.to_string());
-        output_of(command.env("RUSTC_BOOTSTRAP", "1").env_remove("CARGO_INCREMENTAL"))
+        output_of(command.env_remove("CARGO_INCREMENTAL"))
     }
 
     fn course(&self, workspace: &str, arguments: &[&str]) -> CommandOutput {
@@ -85,7 +82,7 @@ fn starter_reuses_the_framework_but_no_lab() {
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn starter_rebuilds_a_framework_that_has_changed_since_its_build() {
-    let home = Home::new(false, "target", "target");
+    let home = Home::new("target", "target");
     home.build("course");
     fs::write(home.path("course/simnet/README.md"), "Changed.\n").unwrap();
 
@@ -133,7 +130,7 @@ fn check_relocation(command: &[&str]) {
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
 fn shared_build_directory_gives_a_starter_no_points() {
-    let home = Home::new(false, "../shared", "../shared");
+    let home = Home::new("../shared", "../shared");
     home.course("course", &["starter", "../solved", "--solved", "01"]).expect(0, &[]);
     let generated = home.course("course", &["starter", "../labs"]);
     home.course("solved", &["test", "01"]).expect(0, &[]);

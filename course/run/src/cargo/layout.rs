@@ -1,12 +1,7 @@
 //! Knows where Cargo puts what it builds. No other module of the tool assumes a path below Cargo's directories.
 //!
 //! Cargo reports the directories themselves. It does not report where it keeps a **unit**, which is one run of the
-//! compiler or of a build script:
-//!
-//! | Cargo | fingerprint | outputs |
-//! |---|---|---|
-//! | up to 1.99 | `.fingerprint/PACKAGE-HASH/` | `deps/*-HASH*`, `build/PACKAGE-HASH/` |
-//! | from 1.100 | `build/PACKAGE/HASH/fingerprint/` | `build/PACKAGE/HASH/out/` |
+//! compiler or of a build script. A unit has the directory `build/PACKAGE/HASH/`, with `fingerprint/` and `out/`.
 
 use crate::workspace::files::entries;
 use serde::Deserialize;
@@ -34,8 +29,7 @@ pub struct Layout {
 #[derive(Deserialize)]
 struct Metadata {
     target_directory: PathBuf,
-    /// Cargo reports it from 1.91 on.
-    build_directory: Option<PathBuf>,
+    build_directory: PathBuf,
     packages: Vec<Package>,
 }
 
@@ -90,8 +84,7 @@ impl Layout {
         for package in metadata.packages {
             members.insert(package.name, package.manifest_path.with_file_name(""));
         }
-        let target = metadata.target_directory;
-        Layout { build: metadata.build_directory.unwrap_or(target.clone()), target, members }
+        Layout { target: metadata.target_directory, build: metadata.build_directory, members }
     }
 
     /// Creates the build directory, and returns its canonical path, which is the same for all workspaces that share it.
@@ -101,18 +94,13 @@ impl Layout {
         self.build.canonicalize().unwrap_or_else(|_| self.build.clone())
     }
 
-    /// Returns the units that have been built in the subdirectory `profile`, in either layout and for any platform.
+    /// Returns the units that have been built in the subdirectory `profile`, for any platform.
     pub fn units(&self, profile: &str) -> Vec<Unit> {
         let mut platforms = entries(&self.build);
         platforms.retain(|directory| is_platform(directory));
         platforms.push(self.build.clone());
 
-        let mut units = Vec::new();
-        for directory in platforms.iter().map(|platform| platform.join(profile)) {
-            units.extend(units_by_kind(&directory));
-            units.extend(units_by_package(&directory));
-        }
-        units
+        platforms.iter().flat_map(|platform| units_in(&platform.join(profile))).collect()
     }
 }
 
@@ -122,45 +110,15 @@ fn is_platform(directory: &Path) -> bool {
     file_name(directory).matches('-').count() >= 2 && !directory.join(".rustc_info.json").exists()
 }
 
-/// Reads the layout up to Cargo 1.99.
-fn units_by_kind(directory: &Path) -> Vec<Unit> {
-    let mut by_hash = BTreeMap::new();
-    for fingerprint in entries(&directory.join(".fingerprint")) {
-        let Some((package, hash)) = name_and_hash(&fingerprint) else { continue };
-        let unit = Unit {
-            package: package.to_owned(),
-            paths: vec![fingerprint.clone()],
-            fingerprint: fingerprint.clone(),
-            outputs: Vec::new(),
-        };
-        by_hash.insert(hash.to_owned(), unit);
-    }
-
-    for output in ["deps", "build"].iter().flat_map(|kind| entries(&directory.join(kind))) {
-        if let Some((_, hash)) = name_and_hash(&output)
-            && let Some(unit) = by_hash.get_mut(hash)
-        {
-            unit.paths.push(output.clone());
-            unit.outputs.push(output);
-        }
-    }
-    by_hash.into_values().collect()
-}
-
-/// Splits a path such as `deps/libserde-0123.rlib` into `libserde` and `0123`.
-fn name_and_hash(path: &Path) -> Option<(&str, &str)> {
-    path.file_stem()?.to_str()?.rsplit_once('-')
-}
-
-/// Reads the layout from Cargo 1.100 on.
-fn units_by_package(directory: &Path) -> Vec<Unit> {
+/// Returns the units of one profile and platform.
+fn units_in(directory: &Path) -> Vec<Unit> {
     let mut units = Vec::new();
     for package in entries(&directory.join("build")) {
         for unit in entries(&package) {
             let fingerprint = unit.join("fingerprint");
             if fingerprint.is_dir() {
                 let outputs = entries(&unit.join("out"));
-                units.push(Unit { package: file_name(&package), paths: vec![unit], fingerprint, outputs });
+                units.push(Unit { package: file_name(&package), directory: unit, fingerprint, outputs });
             }
         }
     }
@@ -175,8 +133,8 @@ fn file_name(path: &Path) -> String {
 pub struct Unit {
     /// The name of its package.
     pub package: String,
-    /// The files and directories that another build directory needs in order to reuse it.
-    pub paths: Vec<PathBuf>,
+    /// The directory that another build directory needs in order to reuse it.
+    pub directory: PathBuf,
     /// The directory with which Cargo decides whether it is up to date.
     fingerprint: PathBuf,
     outputs: Vec<PathBuf>,
@@ -237,10 +195,10 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let build = directory.path();
         for file in [
-            "x86_64-unknown-linux-gnu/debug/.fingerprint/own-01/lib-own",
+            "x86_64-unknown-linux-gnu/debug/build/own/01/fingerprint/lib-own",
             "my-other-build/.rustc_info.json",
-            "my-other-build/debug/.fingerprint/other-02/lib-other",
-            "lint/debug/.fingerprint/other-03/lib-other",
+            "my-other-build/debug/build/other/02/fingerprint/lib-other",
+            "lint/debug/build/other/03/fingerprint/lib-other",
         ] {
             files::write(&build.join(file), "").unwrap();
         }
@@ -251,23 +209,16 @@ mod tests {
     }
 
     #[test]
-    fn dependencies_have_all_their_files_in_both_layouts() {
+    fn dependencies_have_all_their_files() {
         let directory = tempfile::tempdir().unwrap();
         let build = directory.path();
         let reusable = [
-            ".fingerprint/md-5-01/lib-md5",
-            "deps/libmd5-01.rlib",
-            ".fingerprint/md-5-02/run-build-script-build-script-build",
-            "build/md-5-02/out/table.rs",
+            "build/md-5/02/fingerprint/run-build-script-build-script-build",
+            "build/md-5/02/out/table.rs",
             "build/md-5/03/fingerprint/lib-md5",
             "build/md-5/03/out/libmd5-03.rlib",
         ];
-        let of_tests = [
-            ".fingerprint/md-5-04/test-lib-md5",
-            "deps/md5-04",
-            "build/md-5/05/fingerprint/test-lib-md5",
-            "build/md-5/05/out/md5-05",
-        ];
+        let of_tests = ["build/md-5/05/fingerprint/test-lib-md5", "build/md-5/05/out/md5-05"];
         for file in reusable.iter().chain(&of_tests) {
             files::write(&build.join(DEV).join(file), "").unwrap();
         }
@@ -276,8 +227,7 @@ mod tests {
 
         for file in reusable.iter().chain(&of_tests) {
             let path = build.join(DEV).join(file);
-            let unit =
-                units.iter().find(|unit| unit.paths.iter().any(|own| path.starts_with(own))).expect(file);
+            let unit = units.iter().find(|unit| path.starts_with(&unit.directory)).expect(file);
             assert_eq!(unit.package, "md-5", "{file}");
             assert_eq!(unit.is_dependency(), reusable.contains(file), "{file}");
             assert_eq!(build_dir_of(&path), Some(build), "{file}");

@@ -114,11 +114,11 @@ mod tests {
     fn target_directory_is_found_without_a_tag_and_inside_another_cache() {
         let cache = tempfile::tempdir().unwrap();
         let target = cache.path().join("my-labs/target");
-        std::fs::create_dir_all(target.join("debug/deps")).unwrap();
+        std::fs::create_dir_all(target.join("debug/build/paxos/0123/out")).unwrap();
         std::fs::write(cache.path().join("CACHEDIR.TAG"), "").unwrap();
         std::fs::write(target.join("debug/.cargo-lock"), "").unwrap();
 
-        for executable in ["debug/paxos", "debug/deps/part_a-0123"] {
+        for executable in ["debug/paxos", "debug/build/paxos/0123/out/part_a-0123"] {
             assert_eq!(target_dir(&target.join(executable)), Some(target.as_path()));
         }
     }

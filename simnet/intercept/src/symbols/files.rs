@@ -2,7 +2,7 @@
 
 use super::ask;
 use crate::Resource;
-use libc::{DIR, c_char, c_int, c_uint, c_void, gid_t, mode_t, size_t, ssize_t, uid_t};
+use libc::{DIR, O_CREAT, O_TMPFILE, c_char, c_int, c_uint, c_void, gid_t, mode_t, size_t, ssize_t, uid_t};
 use std::ffi::CStr;
 
 /// Informs the handler that `path` is about to be used.
@@ -52,15 +52,17 @@ report_path! {
     to in fn symlink(from: *const c_char, to: *const c_char) -> c_int;
 }
 
-/// Defines variants of `open`, whose last argument is optional.
+/// Defines variants of `open`, whose last argument, the mode of a new file, is optional.
 macro_rules! report_open {
     ($(fn $name:ident($($directory:ident: $kind:ty)?);)*) => {$(
         #[unsafe(no_mangle)]
-        unsafe extern "C" fn $name($($directory: $kind,)? path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
+        unsafe extern "C" fn $name($($directory: $kind,)? path: *const c_char, flags: c_int, mut rest: ...) -> c_int {
             type Real = unsafe extern "C" fn($($kind,)? *const c_char, c_int, ...) -> c_int;
-            // SAFETY: By the contract, the path is a C string. The signature is that of the C function, and the
-            // arguments are the caller's.
+            let creates = flags & O_CREAT != 0 || flags & O_TMPFILE == O_TMPFILE;
+            // SAFETY: By the contract, the path is a C string, and a call that can create a file has a mode. The
+            // signature is that of the C function, and the arguments are the caller's.
             unsafe {
+                let mode: mode_t = if creates { rest.next_arg() } else { 0 };
                 report(path);
                 call_real!($name($($directory,)? path, flags, mode) as Real)
             }

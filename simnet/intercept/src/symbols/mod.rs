@@ -3,9 +3,9 @@
 //! Each one has the signature and the safety requirements of the function that it replaces, which its manual page
 //! states. The safety comments call these requirements "the contract".
 //!
-//! Stable Rust cannot define a variadic function, so `open` and `syscall` declare their optional arguments as
-//! ordinary ones. On the supported platforms, both kinds of integer argument are passed in the same way. An
-//! argument that the caller has omitted has an arbitrary value, which is only passed on.
+//! `syscall` cannot know how many arguments it has, so it declares all six as ordinary ones. On the supported
+//! platforms, they are passed in the same way as variadic ones. An argument that the caller has omitted has an
+//! arbitrary value, which is only passed on.
 
 use crate::{Handler, set_handler};
 use libc::{c_char, c_int};

@@ -379,7 +379,7 @@ async fn check_that_tries_wait_after_an_answered_request(tries: u32) {
     let (listener, endpoint) = raw::listen().await;
     let mut tasks = Tasks::new();
     tasks.spawn(async move {
-        for connection in 1.. {
+        for connection in 1..=u64::MAX {
             let mut server = Raw::accept(&listener).await;
             server.0.set_nodelay(true).unwrap();
             server.handshake("REP").await;

@@ -51,7 +51,7 @@ fn part_e_slow_joiner_misses_messages_published_too_early() {
         subscriber.send(&[b"\x01n"]).await;
         let first = async { subscriber.recv().await };
         let more = async {
-            for number in 6.. {
+            for number in 6..=u64::MAX {
                 publisher.send(attach::message(numbered(number))).await.unwrap();
                 tokio::task::yield_now().await;
             }
@@ -310,7 +310,7 @@ fn part_e_subscriber_joining_a_running_publisher_sees_no_gaps() {
         let mut publisher = Publisher::bind(ANY_PORT, TIMEOUT).await.unwrap();
         let endpoint = publisher.endpoint.clone();
         tasks.spawn(async move {
-            for number in 1.. {
+            for number in 1..=u64::MAX {
                 publisher.publish(numbered(number)).await.unwrap();
                 tokio::task::yield_now().await;
             }

@@ -211,8 +211,8 @@ fn read(
             if has_options {
                 for (option, value) in fields.options()? {
                     if option == NAK_LIST {
-                        for sqn in value.chunks_exact(4) {
-                            sqns.push(Fields(sqn).sqn()?);
+                        for sqn in value.as_chunks().0 {
+                            sqns.push(Sqn(u32::from_be_bytes(*sqn)));
                         }
                     }
                 }

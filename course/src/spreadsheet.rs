@@ -152,8 +152,9 @@ fn guess_separator(text: &str) -> u8 {
         text.lines().find(|line| !line.trim().is_empty() && !line.starts_with('#')).unwrap_or_default();
     // The pieces between quotation marks are alternately outside and inside quotes.
     let unquoted: String = first.split('"').step_by(2).collect();
-    [b'\t', b';', b',']
-        .into_iter()
+    b"\t;,"
+        .iter()
+        .copied()
         .max_by_key(|separator| unquoted.matches(char::from(*separator)).count())
         .unwrap_or(b',')
 }

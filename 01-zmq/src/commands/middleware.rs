@@ -298,7 +298,7 @@ async fn explain_states(mut states: watch::Receiver<State>, role: Role, level: L
             None => states.changed().await,
         };
         if changed.is_err() {
-            return pending().await;
+            pending::<()>().await;
         }
     }
 }

@@ -75,7 +75,8 @@ async fn practical_victoria_metrics_lacks_the_points_of_an_outage() {
     let outcome = write(&database, &run[50..]).await;
     expect("the restarted server acknowledges points", (150, None), (outcome.acknowledged, outcome.error));
 
-    let expected = Losses { stored: 150, lost: 50, duplicates: 0, gaps: vec![1..=50] };
+    let gap = 1..=50;
+    let expected = Losses { stored: 150, lost: 50, duplicates: 0, gaps: vec![gap] };
     let got = losses(&database, LIBRARY, &run).await.expect("the server should export its points");
     expect("the server has exactly the acknowledged points, with their send times", expected, got);
 }

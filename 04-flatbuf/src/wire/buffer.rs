@@ -141,8 +141,7 @@ impl<'a> Numbers<'a> {
     /// Iterates over the elements. Each is assembled from its bytes, so the memory address need not be
     /// aligned.
     pub fn iter(self) -> impl ExactSizeIterator<Item = u32> + 'a {
-        self.0
-            .chunks_exact(4)
-            .map(|bytes| u32::from_le_bytes(bytes.try_into().expect("each chunk has 4 bytes")))
+        let (elements, _) = self.0.as_chunks();
+        elements.iter().map(|bytes| u32::from_le_bytes(*bytes))
     }
 }

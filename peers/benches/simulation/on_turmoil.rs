@@ -83,8 +83,8 @@ fn deliver(sim: &mut Sim<'_>, delivered: &Cell<u64>, messages: u64) {
 
 fn encode(rumor: &Rumor) -> [u8; 24] {
     let mut bytes = [0; 24];
-    for (bytes, word) in bytes.chunks_exact_mut(8).zip([rumor.from, rumor.seq, rumor.payload]) {
-        bytes.copy_from_slice(&word.to_le_bytes());
+    for (bytes, word) in bytes.as_chunks_mut().0.iter_mut().zip([rumor.from, rumor.seq, rumor.payload]) {
+        *bytes = word.to_le_bytes();
     }
     bytes
 }

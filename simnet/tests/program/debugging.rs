@@ -109,7 +109,7 @@ fn blocking_on_a_channel_is_reported_with_advice() {
 fn a_seed_that_hangs_is_named() {
     const CHILD: &str = "SIMNET_TEST_HANGS";
     if std::env::var_os(CHILD).is_some() {
-        for seed in 0.. {
+        for seed in 0..=u64::MAX {
             let mut programs = Programs::new();
             programs.node("server", move || async move {
                 sleep(ms(20)).await;

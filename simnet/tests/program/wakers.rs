@@ -27,6 +27,7 @@ impl<T> Drop for Owner<T> {
     }
 }
 
+#[expect(clippy::manual_noop_waker, reason = "unlike `Waker::noop`, this waker owns a value")]
 impl<T> Wake for Owner<T> {
     fn wake(self: Arc<Self>) {}
 }

@@ -50,7 +50,7 @@ pub fn open(listener: TcpListener, clients: NodeId, zmq_history: u32) -> Gateway
         }
     });
     tokio::spawn(async move {
-        for id in 0.. {
+        for id in 0..=u64::MAX {
             let (stream, peer) = clients::accept(&listener).await;
             let mut open = queues.lock().expect(POISONED);
             if open.len() >= MAX_CONNECTIONS {

@@ -415,7 +415,7 @@ impl Clients {
         mut begin: Box<dyn FnMut(u64, SocketAddr) -> Box<dyn ErasedConversation> + Send>,
     ) {
         tokio::spawn(async move {
-            for number in 0.. {
+            for number in 0..=u64::MAX {
                 let (stream, address) = accept(&listener).await;
                 let Some(wakeups) = self.admit(number, address) else { continue };
                 tokio::spawn(self.clone().serve((stream, address), number, wakeups, begin(number, address)));

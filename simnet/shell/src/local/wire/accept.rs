@@ -46,7 +46,7 @@ pub(super) async fn serve(
     let limit = identity.nodes as usize + MAX_SPARE_CONNECTIONS;
     let mut connections = JoinSet::new();
     let newest: Arc<[AtomicU64]> = (0..identity.nodes).map(|_| AtomicU64::new(0)).collect();
-    for number in 0.. {
+    for number in 0..=u64::MAX {
         let Ok((stream, remote)) = listener.accept().await else {
             // The usual cause is too many open files, which takes a while to clear, so back off instead of
             // spinning.

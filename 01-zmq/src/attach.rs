@@ -14,7 +14,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Connects `socket` to `endpoint`, retrying until a peer accepts. There is no timeout. Cancel safe.
 ///
 /// Give each connection a new identity, which is the default. If a client reconnects at once with the same one, a `zeromq`
-/// server can take the end of the old connection for that of the new one, and then loses its replies.
+/// REP can take the end of the old connection for that of the new one, and then loses its replies.
 pub async fn connect_again(socket: &mut impl Socket, endpoint: &str) -> Outbound {
     loop {
         if let Some(outbound) = outbound::try_connect(socket, endpoint).await {

@@ -164,7 +164,7 @@ pub async fn bind(socket: &mut impl Socket, text: &str) -> Result<String, Endpoi
 /// instead.
 ///
 /// Give each connection a new identity, which is the default. If a client reconnects at once with the same one, a `zeromq`
-/// server can take the end of the old connection for that of the new one, and then loses its replies.
+/// REP can take the end of the old connection for that of the new one, and then loses its replies.
 ///
 /// # Errors
 /// Fails if the address is invalid, no peer responds in time, or the peer is incompatible with this socket

@@ -38,8 +38,8 @@ async fn expect_in_time<T>(rule: &str, awaited: &str, work: impl Future<Output =
     done
 }
 
-/// Sends a bound socket a message, a PING and another message, from a raw peer of type `kind`. Returns
-/// whether each `recv` succeeded, whether the socket disconnected, the socket and the peer.
+/// Sends a bound socket a message, a PING and another message, from a raw peer of type `kind`. Returns the
+/// results of `recv` up to the second message, the socket and the peer, which has received no PONG.
 async fn pinged<S: Socket + SocketRecv>(kind: &str) -> (String, S, Raw) {
     let (mut socket, endpoint) = bound::<S>().await;
     let mut peer = Raw::connect(&endpoint).await;
@@ -47,76 +47,41 @@ async fn pinged<S: Socket + SocketRecv>(kind: &str) -> (String, S, Raw) {
     peer.send(&[b"", b"before"]).await;
     peer.ping().await;
     peer.send(&[b"", b"after"]).await;
-    // Everything that the socket delivers arrives before it disconnects, if it does.
-    let mut got = Vec::new();
-    let mut disconnected = false;
-    let all = async {
-        while got.len() < 3 && !disconnected {
-            tokio::select! {
-                biased;
-                received = socket.recv() => got.push(received.is_ok()),
-                frames_read = peer.recv() => disconnected = frames_read.is_none(),
+
+    let mut results = Vec::new();
+    let mut messages = 0;
+    while messages < 2 {
+        match expect_in_time("a socket keeps receiving after a PING", "both messages", socket.recv()).await {
+            Ok(_) => {
+                results.push("message");
+                messages += 1;
             }
+            Err(_) => results.push("error"),
         }
-    };
-    expect_in_time("the socket reacts to a PING", "three results of `recv`, or a disconnection", all).await;
-    disconnected = disconnected || timeout(3 * SHORT_TIMEOUT, peer.recv()).await == Ok(None);
-    while got.len() < 3
-        && let Ok(received) = timeout(3 * SHORT_TIMEOUT, socket.recv()).await
-    {
-        got.push(received.is_ok());
     }
-    let results: Vec<&str> = got.iter().map(|ok| if *ok { "message" } else { "error" }).collect();
-    let state = if disconnected { "disconnected" } else { "connected" };
-    (format!("{}; then {state}", results.join(", ")), socket, peer)
+
+    let answer = timeout(3 * SHORT_TIMEOUT, peer.recv()).await;
+    expect_that("a socket neither answers a PING nor disconnects", "silence", answer.is_err(), answer);
+    (results.join(", "), socket, peer)
 }
 
-/// After a PING, PULL and ROUTER disconnect, REP can no longer reply, and DEALER continues.
+/// PULL, ROUTER and DEALER ignore a PING, and REP can no longer reply after one. None of them sends a PONG.
 ///
-/// A libzmq peer with `ZMQ_HEARTBEAT_IVL` sends PING commands, but `zeromq` supports only READY.
+/// A libzmq peer with `ZMQ_HEARTBEAT_IVL` sends PING commands, and disconnects if it then receives nothing.
 #[test]
-fn part_e_libzmq_ping_breaks_pull_router_and_rep_sockets() {
+fn part_e_libzmq_ping_gets_no_pong_and_breaks_a_rep_socket() {
     run_test(async {
         let (got, ..) = pinged::<PullSocket>("PUSH").await;
-        expect(
-            "a PULL reports a PING as an error and disconnects",
-            "message, error; then disconnected",
-            &got,
-        );
+        expect("a PULL ignores a PING", "message, message", &got);
         let (got, ..) = pinged::<RouterSocket>("DEALER").await;
-        expect("a ROUTER disconnects without an error", "message; then disconnected", &got);
+        expect("a ROUTER ignores a PING", "message, message", &got);
+        let (got, ..) = pinged::<DealerSocket>("ROUTER").await;
+        expect("a DEALER ignores a PING", "message, message", &got);
+
         let (got, mut rep, _peer) = pinged::<RepSocket>("REQ").await;
-        expect("a REP reports an error and keeps receiving", "message, error, message; then connected", &got);
+        expect("a REP reports an error and keeps receiving", "message, error, message", &got);
         let sent = rep.send("answer".into()).await;
         expect_that("a REP cannot reply after a PING", "an error", sent.is_err(), sent);
-        let (got, ..) = pinged::<DealerSocket>("ROUTER").await;
-        expect(
-            "a DEALER reports an error and keeps receiving",
-            "message, error, message; then connected",
-            &got,
-        );
-    });
-}
-
-/// Drops a bound socket, and returns the state of its peer's connection after at most `within`.
-async fn hangs_up<S: Socket + SocketRecv>(kind: &str, within: Duration) -> &'static str {
-    let (mut socket, endpoint) = bound::<S>().await;
-    let mut peer = Raw::connect(&endpoint).await;
-    peer.handshake(kind).await;
-    peer.send(&[b"", b"hello"]).await;
-    socket.recv().await.unwrap();
-    drop(socket);
-    if timeout(within, peer.recv()).await == Ok(None) { "closed" } else { "open" }
-}
-
-/// Dropping a ROUTER closes its connections, but dropping a PULL does not.
-#[test]
-fn part_e_dropped_pull_socket_keeps_its_connections_open() {
-    run_test(async {
-        let router = hangs_up::<RouterSocket>("DEALER", TIMEOUT / 2).await;
-        expect("dropping a ROUTER closes its connections", "closed", router);
-        let rule = "dropping a PULL leaves its connections open, so further messages to it are lost";
-        expect(rule, "open", hangs_up::<PullSocket>("PUSH", 3 * SHORT_TIMEOUT).await);
     });
 }
 
@@ -289,11 +254,10 @@ fn part_e_dropping_a_pub_socket_discards_its_queued_messages() {
     });
 }
 
-/// Only SUB and XSUB reconnect. This shows how PUSH and REQ notice a disconnection.
+/// Only SUB and XSUB reconnect. The monitor of a PUSH reports a disconnection, and that of a REQ never does.
 #[test]
-fn part_e_push_and_req_notice_a_disconnect_late_or_never() {
+fn part_e_push_and_req_do_not_reconnect() {
     run_test(async {
-        // A PUSH never reads, so its first send after the disconnection appears to succeed.
         let (listener, endpoint) = raw::listen().await;
         let mut push = PushSocket::new();
         let mut events = push.monitor();
@@ -306,20 +270,18 @@ fn part_e_push_and_req_notice_a_disconnect_late_or_never() {
         connected.unwrap();
         push.send("first".into()).await.unwrap();
         expect("the connected peer receives a message", Some(vec![b"first".to_vec()]), peer.recv().await);
+
+        // The socket reads the close in a task of its own, which cannot run before this test waits.
         drop(peer);
         let sent = push.send("lost".into()).await;
-        expect_ok("a PUSH reports success although its peer has disconnected", "Ok", sent);
-        let disconnected = async {
-            loop {
-                let _ = push.send("lost".into()).await;
-                let event = timeout(SHORT_TIMEOUT, events.next()).await;
-                if matches!(event, Ok(Some(SocketEvent::Disconnected(_)))) {
-                    return;
-                }
-            }
-        };
-        let rule = "the monitor reports the disconnection after a write has failed";
+        expect_ok("a PUSH reports success until it has noticed the disconnection", "Ok", sent);
+
+        let disconnected =
+            async { while !matches!(events.next().await, Some(SocketEvent::Disconnected(_))) {} };
+        let rule = "the monitor of a PUSH reports the disconnection";
         expect_in_time(rule, "the monitor's `Disconnected` event", disconnected).await;
+        let again = timeout(3 * SHORT_TIMEOUT, listener.accept()).await;
+        expect_that("a PUSH does not reconnect", "no new connection", again.is_err(), again);
         let sent = push.send("late".into()).await;
         expect_that("sends fail after the disconnection is reported", "an error", sent.is_err(), sent);
 

@@ -350,7 +350,6 @@ fn worker_reconnects_to_the_next_source() {
     }
 }
 
-/// A PUSH does not notice that a worker has crashed, and would keep sending it tasks.
 #[test]
 fn crashed_worker_is_neither_counted_nor_sent_tasks() {
     let dir = SocketDir(tempfile::tempdir().unwrap());

@@ -64,8 +64,8 @@ impl Gate {
         while let Some(part) = self.reader.read(&mut bytes)? {
             match part {
                 Part::Greeting(handshake) | Part::Ready(handshake) => passed.extend(handshake),
-                // Drop ZeroMQ protocol commands such as PING, because the `zeromq` crate treats any command
-                // after the READY handshake as an error.
+                // Drop ZeroMQ protocol commands such as PING, because `zeromq`'s SUB and XPUB treat any
+                // command after the READY handshake as an error.
                 Part::Command(_) => {}
                 Part::Head(head) => match self.truncate_frame(head) {
                     Some(truncated) => {

@@ -298,6 +298,7 @@ async fn explain_states(mut states: watch::Receiver<State>, role: Role, level: L
             None => states.changed().await,
         };
         if changed.is_err() {
+            // The state cannot change any more, so wait until the caller drops this future.
             pending::<()>().await;
         }
     }

@@ -150,8 +150,8 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
         if inbound.gone() == 0 {
             break;
         }
-        // A PUSH never reads, so it would keep the disconnected worker's connection, and send tasks to it. Replace
-        // the socket with a new one at the same address.
+        // The disconnected worker may have been counted. Replace the socket with a new one at the same address, and
+        // count the workers again.
         print_line("a worker disconnected; waiting for the others to reconnect");
         bind.endpoint.clone_from(&inbound.address);
         drop(socket);

@@ -9,9 +9,9 @@
 //! | [`ledger`] | tracks open connections and translates events; no I/O |
 //! | [`watch`] | the stream of translated events |
 //!
-//! `zeromq` has two limitations here. A socket notices a disconnection only while it receives (PUB notices it
-//! immediately, and XPUB never reports it). Also, at most 1024 events are buffered, and further ones are
-//! lost.
+//! `zeromq` has two limitations here. Most sockets notice a disconnection only while they receive (PUB and
+//! PUSH notice it immediately, and XPUB never reports it). Also, at most 1024 events are buffered, and further
+//! ones are lost.
 
 pub mod ledger;
 pub mod watch;

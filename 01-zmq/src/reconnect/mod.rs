@@ -5,9 +5,8 @@
 //!
 //! | socket | result of `send` | monitor event | replacement |
 //! |---|---|---|---|
-//! | DEALER, no `recv` is pending | `Ok`, and the message is lost | nothing, until a write fails | [`Dealer`] |
-//! | DEALER, a `recv` is pending | an immediate error | `Disconnected` when the close arrives | [`Dealer`] |
-//! | PUSH | `Ok` until a write fails; messages are lost | `Disconnected` after that write | [`Push`] |
+//! | DEALER | an error once the close has been read | `Disconnected`, during a `recv` or a `send` | [`Dealer`] |
+//! | PUSH | an error once the close has arrived | `Disconnected` | [`Push`] |
 //! | REQ | an error, forever | none | a new socket per try: [`crate::pirate`] |
 //!
 //! # Guarantees
@@ -19,8 +18,8 @@
 //! - **A message that was not accepted is never lost.** [`Dealer::send`] returns it, and [`Push::send`] holds
 //!   it until it has reconnected.
 //! - **After a reconnect, all messages go to the restarted server**, in order and at most once each.
-//! - [`Dealer`] notices a disconnection as soon as the close arrives. [`Push`] cannot, because a PUSH never
-//!   reads: the messages that it sends between the server's crash and the first failed write are lost.
+//! - Both notice a disconnection when the close arrives. The messages that they accept between the server's
+//!   crash and that moment are lost.
 //!
 //! No socket can guarantee more, because only a reply proves that a message has arrived. For at-least-once
 //! delivery, keep each request in [`Unanswered`] until it is answered, and resend it after a reconnect. It

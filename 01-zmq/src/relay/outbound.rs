@@ -560,9 +560,8 @@ mod tests {
         outbound.finish(TIMEOUT / 2).await.unwrap();
     }
 
-    /// A PUSH never reads, so it notices a disconnection only when it writes, with or without a relay.
     #[tokio::test]
-    async fn push_notices_a_disconnection_when_it_writes() {
+    async fn push_notices_a_disconnection_through_the_relay() {
         let (pull, inbound) = listening::<PullSocket>(Rules::default()).await;
         let (mut push, _outbound) = connected::<PushSocket>(&inbound.address).await;
         drop(pull);

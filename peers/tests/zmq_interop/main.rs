@@ -96,7 +96,7 @@ fn every_socket_pair_interoperates_over_tcp_and_ipc() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// With `ZMQ_HEARTBEAT_IVL` set, libzmq sends PING commands. `zeromq` 0.7 supports only the READY command and
+/// With `ZMQ_HEARTBEAT_IVL` set, libzmq sends PING commands. `zeromq` 0.7 does not answer them, so libzmq
 /// drops the connection. Lab 01 documents this limitation, so update its handout if this test fails.
 #[test]
 #[ignore = "needs Python 3 with venv, and PyPI; run: cargo test -p peers --test zmq_interop -- --include-ignored"]
@@ -116,7 +116,7 @@ fn libzmq_heartbeat_causes_a_disconnect_that_the_monitor_reports() {
                 }
             }
         };
-        timeout(TIMEOUT, dropped).await.expect("the connection is dropped at the first heartbeat");
+        timeout(TIMEOUT, dropped).await.expect("libzmq drops the connection after its heartbeat timeout");
         let again = async {
             loop {
                 tokio::select! {
@@ -188,8 +188,7 @@ fn push_needs_a_manual_reconnect_to_a_restarted_pull() {
         let at = first.endpoint.clone();
         drop(first);
         let second = Peer::start(&python, "PULL", "bind", &at, 1, &[]);
-        // A PUSH never reads, so it only detects the disconnect by writing. The messages sent until then are
-        // lost.
+        // The messages that are sent before the close has arrived are lost.
         let detected = async {
             loop {
                 let lost: Result<(), ZmqError> = push.send(one()).await;

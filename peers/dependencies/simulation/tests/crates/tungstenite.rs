@@ -38,7 +38,7 @@ async fn client() {
 /// Sends messages on one connection until one fails or times out, and outputs the number of each that is echoed.
 async fn send_messages() -> Result<(), Box<dyn std::error::Error>> {
     let (mut socket, _) = timeout(REQUEST_TIMEOUT, connect_async("ws://server/")).await??;
-    for number in 0_u64.. {
+    for number in 0..=u64::MAX {
         let message = Message::text(format!("message {number}"));
         timeout(REQUEST_TIMEOUT, socket.send(message.clone())).await??;
         let echoed = timeout(REQUEST_TIMEOUT, socket.next()).await?.ok_or("the server has closed")??;

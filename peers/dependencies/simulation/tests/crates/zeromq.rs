@@ -33,7 +33,7 @@ async fn client() {
 async fn send_requests() -> Result<(), Box<dyn std::error::Error>> {
     let mut socket = ReqSocket::new();
     timeout(REQUEST_TIMEOUT, socket.connect("tcp://server:5555")).await??;
-    for number in 0_u64.. {
+    for number in 0..=u64::MAX {
         let request = format!("request {number}");
         timeout(REQUEST_TIMEOUT, socket.send(request.clone().into())).await??;
         let reply = timeout(REQUEST_TIMEOUT, socket.recv()).await??;

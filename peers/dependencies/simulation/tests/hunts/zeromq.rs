@@ -17,7 +17,7 @@ const SUBSCRIBERS_RECONNECT: &str = "the subscriber receives messages again";
 
 async fn send_numbers(mut socket: impl Socket + SocketSend) -> ZmqResult<()> {
     socket.bind("tcp://0.0.0.0:5555").await?;
-    for number in 0_u64.. {
+    for number in 0..=u64::MAX {
         // A PUSH socket returns an error while it has no peer.
         _ = socket.send(number.to_string().into()).await;
         sleep(INTERVAL).await;
@@ -45,8 +45,8 @@ async fn worker() -> ZmqResult<()> {
 }
 
 #[test]
-fn a_closed_pull_socket_keeps_taking_jobs() {
-    assert_finds(this_test!(), 2, &[CLOSED_SOCKETS_GET_NO_JOBS], |trial| {
+fn a_closed_pull_socket_gets_no_jobs() {
+    assert_finds(this_test!(), 2, &[], |trial| {
         let mut programs = Programs::new();
         programs.node("sender", || send_numbers(PushSocket::new()));
         programs.node("worker", worker);

@@ -16,7 +16,7 @@
 //!
 //! # Why not use the `zeromq` crate's parser?
 //! Version 0.7 allocates whatever length a frame declares, so 9 bytes from a peer can exhaust memory. It also
-//! treats a PING as an error. Every lab that uses the crate therefore reads each connection through a
+//! never answers a PING. Every lab that uses the crate therefore reads each connection through a
 //! relay first (as in lab 01), which combines a [`Reader`] with a traffic filter. The `zmq`
 //! transport between nodes needs neither the crate nor the proxy, because it takes its messages directly from
 //! the reader.

@@ -162,8 +162,7 @@ pub fn set_members(manifest: &mut DocumentMut, members: &[String]) -> Result<()>
     Ok(())
 }
 
-/// Returns the `members` that a command selects by default. If it selected [`WORKSPACE_HACK`], Cargo would report that
-/// crate's dependencies as unused.
+/// Returns the `members` that a command selects by default. [`WORKSPACE_HACK`] has nothing to build or test.
 fn default_members(members: &[String]) -> Vec<String> {
     members.iter().filter(|member| *member != WORKSPACE_HACK).cloned().collect()
 }

@@ -18,6 +18,8 @@ jobs:
     timeout-minutes: 15
     steps:
       - uses: actions/checkout@v6
+      # The runner's own Rust can be older than the course requires.
+      - run: rustup update stable --no-self-update
       - id: rust
         run: echo "version=$(rustc --version | cut -d ' ' -f 2)" >> "$GITHUB_OUTPUT"
       # The key does not depend on the student's code, so that a repository stores one cache per lab, not per push.

@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::fs;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs, UdpSocket};
-use std::os::unix::fs::{self as unix_fs, PermissionsExt};
+use std::os::unix::fs::{self as unix_fs, OpenOptionsExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
 use std::time::Duration;
@@ -166,6 +166,18 @@ fn each_file_operation_causes_a_warning() {
     for (name, _) in FILE_OPERATIONS {
         assert!(run.printed.contains(&format!("node {name} uses the real file")), "{name}: {}", run.printed);
     }
+}
+
+/// This program's `open` is the simulation's, which must pass its optional argument on.
+#[test]
+fn a_new_file_gets_its_mode() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut options = fs::File::options();
+    options.write(true).create(true).mode(0o500);
+
+    let file = options.open(directory.path().join("file")).expect("a new file");
+
+    assert_eq!(file.metadata().expect("its metadata").permissions().mode() & 0o777, 0o500);
 }
 
 #[test]

@@ -77,7 +77,6 @@ pub use stream_map::StreamMap;
 #[doc(hidden)]
 pub use tokio_test::run_tokio_test;
 
-#[cfg(feature = "hyper")]
 use crate::campaign::Trial;
 use crate::network::swarm::{NetworkConditions, Storm, Swarm};
 use crate::node::cluster::Cluster;

@@ -88,7 +88,7 @@ def code_lines(text: str) -> Counter[str]:
 
 
 def changed_stub(lab: Lab, file: Path) -> str | None:
-    """Returns `file` as a new starter has it, if it is a whole-file task whose stub has changed since the release."""
+    """Returns `file` as a new starter has it, if it is a whole-file task whose stub is not the release's."""
     released = RELEASE / lab.directory / "starter" / file
     current = ROOT / lab.directory / "starter" / file
     if not released.exists() or not current.exists() or released.read_bytes() == current.read_bytes():

@@ -85,6 +85,28 @@ fn part_e_libzmq_ping_gets_no_pong_and_breaks_a_rep_socket() {
     });
 }
 
+/// Drops a bound socket, and returns what its peer then reads, which is `None` for a closed connection.
+async fn read_after_drop<S: Socket + SocketRecv>(kind: &str) -> Option<Vec<Vec<u8>>> {
+    let (mut socket, endpoint) = bound::<S>().await;
+    let mut peer = Raw::connect(&endpoint).await;
+    peer.handshake(kind).await;
+    peer.send(&[b"", b"hello"]).await;
+    socket.recv().await.unwrap();
+
+    drop(socket);
+    expect_in_time("dropping a socket closes its connections", "the close", peer.recv()).await
+}
+
+/// Dropping a PULL or a ROUTER closes its connections, as in libzmq, so that its peers stop sending to it.
+#[test]
+fn part_e_dropped_pull_and_router_sockets_close_their_connections() {
+    run_test(async {
+        expect("dropping a PULL closes its connections", None, read_after_drop::<PullSocket>("PUSH").await);
+        let read = read_after_drop::<RouterSocket>("DEALER").await;
+        expect("dropping a ROUTER closes its connections", None, read);
+    });
+}
+
 /// Without a peer, PUSH, DEALER and REQ return the message in an error.
 #[test]
 fn part_e_send_without_a_peer_fails_except_on_pub_which_drops() {

@@ -1,5 +1,5 @@
-//! Part E: the differences between `zeromq` 0.7 and libzmq. These tests use only the crate's sockets, so they
-//! pass without any task.
+//! Part E: how `zeromq` 0.7 compares with libzmq. These tests use only the crate's sockets, so they pass
+//! without any task.
 
 mod harness;
 mod raw;
@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use zeromq::{
     DealerSocket, PubSocket, PullSocket, PushSocket, RepSocket, ReqSocket, RouterSocket, Socket, SocketEvent,
-    SocketRecv, SocketSend, SubSocket, ZmqError,
+    SocketRecv, SocketSend, SubSocket, ZmqError, ZmqMessage,
 };
 use zmq::attach::{frames, message};
 use zmq::endpoint;
@@ -209,6 +209,25 @@ fn part_e_connecting_publisher_misses_a_subscription() {
     });
 }
 
+/// Returns a PUB, and a SUB whose subscription to everything has arrived there.
+async fn subscribed() -> (PubSocket, SubSocket) {
+    let (mut publisher, endpoint) = bound::<PubSocket>().await;
+    let mut subscriber = SubSocket::new();
+    subscriber.connect(&endpoint).await.unwrap();
+    subscriber.subscribe("").await.unwrap();
+    // Publish until the subscription has certainly arrived.
+    let known = async {
+        loop {
+            publisher.send("ready?".into()).await.unwrap();
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! { () = known => {}, _ = subscriber.recv() => {} }
+    publisher.send("begin".into()).await.unwrap();
+    while frames(subscriber.recv().await.unwrap()) != [b"begin".to_vec()] {}
+    (publisher, subscriber)
+}
+
 /// Of a burst of 150,000 messages, exactly the first 100,000 arrive.
 ///
 /// A PUB never blocks. Its high-water mark of 100,000 messages applies before they are distributed to
@@ -217,20 +236,7 @@ fn part_e_connecting_publisher_misses_a_subscription() {
 fn part_e_pub_drops_a_burst_beyond_its_queue_limit() {
     const QUEUE: usize = 100_000;
     run_test(async {
-        let (mut publisher, endpoint) = bound::<PubSocket>().await;
-        let mut subscriber = SubSocket::new();
-        subscriber.connect(&endpoint).await.unwrap();
-        subscriber.subscribe("").await.unwrap();
-        // Publish until the subscription has certainly arrived.
-        let known = async {
-            loop {
-                publisher.send("ready?".into()).await.unwrap();
-                tokio::task::yield_now().await;
-            }
-        };
-        tokio::select! { () = known => {}, _ = subscriber.recv() => {} }
-        publisher.send("begin".into()).await.unwrap();
-        while frames(subscriber.recv().await.unwrap()) != [b"begin".to_vec()] {}
+        let (mut publisher, mut subscriber) = subscribed().await;
         for number in 0..QUEUE + 50_000 {
             let sent = publisher.send(number.to_string().into()).await;
             expect_ok("a PUB reports success even for messages that it drops", "Ok", sent);
@@ -247,6 +253,36 @@ fn part_e_pub_drops_a_burst_beyond_its_queue_limit() {
             more.is_err(),
             more,
         );
+    });
+}
+
+/// A subscriber that does not read misses the messages beyond its queue of 100,000.
+#[test]
+fn part_e_pub_drops_messages_for_a_slow_subscriber() {
+    const QUEUE: usize = 100_000;
+    // The 100 MB that exceed the queue do not fit in the kernel's buffers.
+    const PUBLISHED: usize = QUEUE + 25_000;
+    const MESSAGE_BYTES: usize = 4000;
+    run_test(async {
+        let (mut publisher, mut subscriber) = subscribed().await;
+        let payload = ZmqMessage::from(vec![0_u8; MESSAGE_BYTES]);
+
+        // Yielding lets the socket move each message to the subscriber's queue, so that they form no burst.
+        for _ in 0..PUBLISHED {
+            publisher.send(payload.clone()).await.unwrap();
+            tokio::task::yield_now().await;
+        }
+        for _ in 0..QUEUE {
+            subscriber.recv().await.unwrap();
+        }
+        publisher.send("end".into()).await.unwrap();
+        let mut received = QUEUE;
+        while frames(subscriber.recv().await.unwrap()) != [b"end".to_vec()] {
+            received += 1;
+        }
+
+        let rule = "a PUB drops the messages that do not fit in a subscriber's queue";
+        expect_that(rule, &format!("fewer than {PUBLISHED} messages"), received < PUBLISHED, received);
     });
 }
 
@@ -308,14 +344,19 @@ fn part_e_push_and_req_do_not_reconnect() {
         expect_that("sends fail after the disconnection is reported", "an error", sent.is_err(), sent);
 
         // The monitor of a REQ never reports a disconnection.
-        let (server, endpoint) = bound::<RepSocket>().await;
         let mut req = ReqSocket::new();
         let mut events = req.monitor();
-        req.connect(&endpoint).await.unwrap();
+        let accepting = async {
+            let mut server = Raw::accept(&listener).await;
+            server.handshake("REP").await;
+            server
+        };
+        let (connected, server) = tokio::join!(req.connect(&endpoint), accepting);
+        connected.unwrap();
         let event = events.next().await;
         let connected = matches!(event, Some(SocketEvent::Connected(..)));
         expect_that("the monitor of a REQ reports its connection", "Connected", connected, event);
-        server.close().await;
+        drop(server);
         let failed = async {
             while req.send("a".into()).await.is_ok() {
                 if req.recv().await.is_ok() {
@@ -326,6 +367,8 @@ fn part_e_push_and_req_do_not_reconnect() {
         };
         let rule = "requests to a closed server fail";
         expect(rule, "an error", expect_in_time(rule, "a request to fail", failed).await);
+        let again = timeout(3 * SHORT_TIMEOUT, listener.accept()).await;
+        expect_that("a REQ does not reconnect", "no new connection", again.is_err(), again);
         let event = events.next().now_or_never();
         expect_that(
             "the monitor of a REQ does not report the disconnection",

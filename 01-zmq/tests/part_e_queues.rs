@@ -40,8 +40,7 @@ async fn bound<S: Socket>(endpoint: &str) -> (S, String) {
     (socket, expect_ok("the server can bind its port", "an endpoint", bound.as_ref()).clone())
 }
 
-/// Accepts a connection as a raw PULL. A real one would not work here, because dropping it leaves its
-/// connections open.
+/// Accepts a connection as a raw PULL. Dropping it closes the connection, and the listener stays open.
 async fn pull(listener: &TcpListener) -> Raw {
     let mut peer = Raw::accept(listener).await;
     peer.handshake("PULL").await;

@@ -150,8 +150,8 @@ async fn run_source(source: &Source) -> Result<ExitCode> {
         if inbound.gone() == 0 {
             break;
         }
-        // The disconnected worker may have been counted. Replace the socket with a new one at the same address, and
-        // count the workers again.
+        // `wait_for_workers` may have counted the disconnected worker as ready. With a new socket at the same
+        // address, the others reconnect, and are counted again.
         print_line("a worker disconnected; waiting for the others to reconnect");
         bind.endpoint.clone_from(&inbound.address);
         drop(socket);

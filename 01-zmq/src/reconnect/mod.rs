@@ -5,8 +5,8 @@
 //!
 //! | socket | result of `send` | monitor event | replacement |
 //! |---|---|---|---|
-//! | DEALER | an error once the close has been read | `Disconnected`, during a `recv` or a `send` | [`Dealer`] |
-//! | PUSH | an error once the close has arrived | `Disconnected` | [`Push`] |
+//! | DEALER | `Ok` until it notices the close, then an error | `Disconnected`, once it has noticed | [`Dealer`] |
+//! | PUSH | the same | the same | [`Push`] |
 //! | REQ | an error, forever | none | a new socket per try: [`crate::pirate`] |
 //!
 //! # Guarantees
@@ -18,8 +18,8 @@
 //! - **A message that was not accepted is never lost.** [`Dealer::send`] returns it, and [`Push::send`] holds
 //!   it until it has reconnected.
 //! - **After a reconnect, all messages go to the restarted server**, in order and at most once each.
-//! - Both notice a disconnection when the close arrives. The messages that they accept between the server's
-//!   crash and that moment are lost.
+//! - [`Push`] notices the close of a connection in the background. [`Dealer`] notices it after it has received
+//!   the messages before it. The messages that either accepts between the server's crash and that moment are lost.
 //!
 //! No socket can guarantee more, because only a reply proves that a message has arrived. For at-least-once
 //! delivery, keep each request in [`Unanswered`] until it is answered, and resend it after a reconnect. It

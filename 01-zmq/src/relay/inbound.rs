@@ -374,7 +374,7 @@ pub(super) mod tests {
         subscribes_late(false).await;
     }
 
-    /// `zeromq` keeps an XPUB's connections open if it is dropped while waiting for subscriptions.
+    /// The XPUB is dropped after it has waited for subscriptions, and its subscriber never disconnects.
     #[tokio::test]
     async fn finish_returns_while_a_subscriber_is_still_connected() {
         let (mut publisher, relay) = listening::<XPubSocket>(Rules::default()).await;

@@ -405,7 +405,7 @@ mod tests {
             .expect("every message should arrive");
     }
 
-    /// `zeromq` keeps an XPUB's connection open if it is dropped while waiting for subscriptions.
+    /// The XPUB is dropped after it has waited for subscriptions, and its subscriber never disconnects.
     #[tokio::test]
     async fn finish_returns_while_a_subscriber_is_still_connected() {
         let (mut subscriber, inbound) = listening::<XSubSocket>(Rules::default()).await;
@@ -564,14 +564,14 @@ mod tests {
     async fn push_notices_a_disconnection_through_the_relay() {
         let (pull, inbound) = listening::<PullSocket>(Rules::default()).await;
         let (mut push, _outbound) = connected::<PushSocket>(&inbound.address).await;
+        let mut events = attach::watch(&mut push);
+
         drop(pull);
         inbound.close().await;
-        let noticing = async {
-            while push.send("lost".into()).await.is_ok() {
-                sleep(Duration::from_millis(1)).await;
-            }
-        };
-        timeout(TIMEOUT, noticing).await.expect("a send should eventually fail");
+
+        let event = timeout(TIMEOUT, events.next()).await;
+        assert!(matches!(event, Ok(Some(SocketEvent::Disconnected(_)))), "{event:?}");
+        assert!(push.send("late".into()).await.is_err());
     }
 
     #[tokio::test]

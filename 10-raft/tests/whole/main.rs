@@ -29,6 +29,7 @@ mod storms;
 mod cluster;
 #[cfg(target_os = "linux")]
 mod first_start;
+#[cfg(target_os = "linux")]
 mod full_disk;
 #[cfg(target_os = "linux")]
 mod identity;

@@ -2,7 +2,7 @@
 
 use super::{CODE_FILE, INSTALLED, SCHEMA_FILE, TODO, course_with_practical};
 use crate::fixture::{self, CommandOutput, Fixture};
-use std::fs::{self, File};
+use std::fs::File;
 use std::process::Command;
 
 const SHEET: &str = "01-counter/lab.toml";
@@ -182,12 +182,13 @@ fn other_commands_refuse_a_practical() {
 }
 
 /// Saves the archive of `submit selection` as `student`'s upload in the course's `class/`, and returns the output.
+#[cfg(target_os = "linux")]
 pub(super) fn submit(course: &Fixture, starter: &Fixture, selection: &str, student: &str) -> CommandOutput {
     let output = starter.course(&["submit", selection]);
     let name = if selection == "01" { "01-counter.zip" } else { "01-counter-practical.zip" };
     let directory = course.path(&format!("class/{student}"));
-    fs::create_dir_all(&directory).unwrap();
-    fs::copy(starter.path(&format!("target/submit/{name}")), directory.join(name)).unwrap();
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::copy(starter.path(&format!("target/submit/{name}")), directory.join(name)).unwrap();
     output
 }
 
@@ -220,7 +221,7 @@ fn submit_and_grade_agree_and_keep_the_lab_apart() {
     assert!(grades.contains("not written, and without points: Practical: add a field"), "{grades}");
     assert!(course.read("results/students/both/index.html").contains("Tasks without points"));
 
-    fs::remove_dir_all(course.path("class/cheater")).unwrap();
+    std::fs::remove_dir_all(course.path("class/cheater")).unwrap();
     grade(&[]).expect(0, &["of lab 01 graded"]);
     let grades = course.read("results/grades.csv");
     assert!(grades.contains("both,01-counter,6,6"), "{grades}");

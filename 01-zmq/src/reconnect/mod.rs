@@ -7,7 +7,7 @@
 //! |---|---|---|---|
 //! | DEALER | `Ok` until it notices the close, then an error | `Disconnected`, once it has noticed | [`Dealer`] |
 //! | PUSH | the same | the same | [`Push`] |
-//! | REQ | an error, forever | none | a new socket per try: [`crate::pirate`] |
+//! | REQ | at most one more `Ok`, then errors forever | none | a new socket per try: [`crate::pirate`] |
 //!
 //! # Guarantees
 //!
@@ -19,7 +19,8 @@
 //!   it until it has reconnected.
 //! - **After a reconnect, all messages go to the restarted server**, in order and at most once each.
 //! - [`Push`] notices the close of a connection in the background. [`Dealer`] notices it after it has received
-//!   the messages before it. The messages that either accepts between the server's crash and that moment are lost.
+//!   the messages before it, or when a write fails, which discards the unread ones. The messages that either
+//!   accepts between the server's crash and that moment are lost.
 //!
 //! No socket can guarantee more, because only a reply proves that a message has arrived. For at-least-once
 //! delivery, keep each request in [`Unanswered`] until it is answered, and resend it after a reconnect. It

@@ -322,8 +322,7 @@ async fn forward_from_peer(
         () = forwarding => return,
     }
     let _ = timeout(CLOSE_TIMEOUT, write_complete(assembler, &mut to_socket)).await;
-    // The socket closes the connection when it reads the end of the stream. If it was dropped during a
-    // `recv`, this is the only trigger, because its connections and their wakers form a reference cycle.
+    // The socket closes the connection when it reads the end of the stream.
     let _ = to_socket.shutdown().await;
     let _ = copy(&mut from_peer, &mut sink()).await;
 }

@@ -13,7 +13,7 @@
 
 use super::lengths::GateError;
 use super::wire::Listener;
-use super::{Direction, DisconnectCallback, Guard, Rules, relay, serve};
+use super::{DisconnectCallback, Guard, Rules, SocketKind, relay, serve};
 use crate::endpoint::{EndpointError, bind};
 use crate::linger::Lingering;
 use crate::proxy::gate::Gate;
@@ -25,7 +25,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use zeromq::{Socket, SocketRecv, XPubSocket, XSubSocket};
+use zeromq::{Socket, SocketRecv, SocketType, XPubSocket, XSubSocket};
 
 /// A handle to an inbound relay. Dropping it stops new connections; existing ones stay open until the socket
 /// or the peer closes them.
@@ -89,11 +89,15 @@ impl Inbound {
         let behind = behind.trim_start_matches("tcp://").to_string();
         let visits = rules.visits.clone();
         let (closing, close_signal) = watch::channel(false);
+        let kind = match socket.backend().socket_type() {
+            SocketType::DEALER | SocketType::ROUTER => SocketKind::DealerOrRouter,
+            _ => SocketKind::Listening,
+        };
         Ok(Inbound {
             address,
             visits,
             closing,
-            task: tokio::spawn(keep(listener, behind, rules, close_signal)),
+            task: tokio::spawn(keep_for(kind, listener, behind, rules, close_signal)),
         })
     }
 
@@ -189,6 +193,17 @@ impl Inbound {
 /// Relays each accepted peer to the socket that listens at `behind`. After the relay is closed, waits for the
 /// open connections to end.
 pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: watch::Receiver<bool>) {
+    keep_for(SocketKind::Listening, listener, behind, rules, closing).await;
+}
+
+/// Like [`keep`], for a socket of a known kind.
+async fn keep_for(
+    kind: SocketKind,
+    listener: Listener,
+    behind: String,
+    rules: Rules,
+    closing: watch::Receiver<bool>,
+) {
     // Accepting ends when the relay is closed, and also when its handle is dropped.
     let mut ending = closing.clone();
     let end = async { _ = ending.changed().await };
@@ -203,7 +218,7 @@ pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: wat
             if let Ok(own) = socket.local_addr() {
                 rules.visits.from.lock().unwrap_or_else(PoisonError::into_inner).insert(own.port(), from);
             }
-            relay(peer, Box::new(socket), &rules, closing, Direction::Inbound).await;
+            relay(peer, Box::new(socket), &rules, closing, kind).await;
         }
     })
     .await;
@@ -213,6 +228,7 @@ pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: wat
 pub(super) mod tests {
     use super::*;
     use crate::endpoint::connect;
+    use crate::relay::CLOSE_TIMEOUT;
     use futures_util::StreamExt;
     use simnet::local::zmtp::handshake;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -227,6 +243,26 @@ pub(super) mod tests {
         let mut socket = S::new();
         let relay = Inbound::with(ANY_PORT, &mut socket, rules).await.unwrap();
         (socket, relay)
+    }
+
+    /// The messages `1`, `2` and `3`, as ZMTP frames.
+    pub const UNREAD_FRAMES: &[u8] = b"\0\x011\0\x012\0\x013";
+
+    /// Sends `message` repeatedly, for longer than a relay waits for other kinds of sockets to close.
+    pub async fn send_past_the_close_timeout(socket: &mut impl SocketSend, message: ZmqMessage) {
+        for _ in 0..12 {
+            let _ = socket.send(message.clone()).await;
+            sleep(CLOSE_TIMEOUT / 8).await;
+        }
+    }
+
+    /// Checks that `socket` receives the messages of [`UNREAD_FRAMES`].
+    pub async fn expect_unread_messages(socket: &mut impl SocketRecv) {
+        for expected in ["1", "2", "3"] {
+            let received = timeout(TIMEOUT, socket.recv()).await.expect("an unread message is lost");
+            let frames = received.expect("an unread message is lost").into_vec();
+            assert_eq!(frames.last().unwrap(), expected);
+        }
     }
 
     /// Connects over plain TCP, completes the handshake as socket type `kind`, and sends `frames`.
@@ -313,6 +349,20 @@ pub(super) mod tests {
             received = server.recv() => panic!("the socket received {received:?}"),
             event = events.next() => assert!(matches!(event, Some(zeromq::SocketEvent::Disconnected(_))), "{event:?}"),
         }
+    }
+
+    #[tokio::test]
+    async fn router_keeps_unread_requests_while_it_replies_to_a_closed_client() {
+        crate::stepped_clock::use_stepped_clock();
+        let (mut router, relay) = listening::<zeromq::RouterSocket>(Rules::default()).await;
+        let mut client = raw_peer(&relay, "DEALER", b"\0\x05first").await;
+        let first_request = router.recv().await.unwrap();
+        client.write_all(UNREAD_FRAMES).await.unwrap();
+        client.shutdown().await.unwrap();
+
+        send_past_the_close_timeout(&mut router, first_request).await;
+
+        expect_unread_messages(&mut router).await;
     }
 
     /// The peer resets its connection while the buffers are full in both directions.

@@ -172,13 +172,16 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     }
 }
 
-/// Which side opened a relayed connection.
+/// The kind of socket that a relay serves. It determines how the relay closes after the peer has disconnected.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Direction {
-    /// The peer connected to this program.
-    Inbound,
-    /// This program connected to the peer.
-    Outbound,
+enum SocketKind {
+    /// A DEALER or ROUTER. It discards a connection's unread messages when a write fails, so the relay accepts its
+    /// writes until it has read them all.
+    DealerOrRouter,
+    /// Any other socket that listens.
+    Listening,
+    /// Any other socket that connects.
+    Connecting,
 }
 
 /// Relays bytes between a peer and the socket until either side closes or the peer's bytes fail validation,
@@ -188,7 +191,7 @@ async fn relay(
     mut socket: Box<dyn Wire>,
     rules: &Rules,
     mut closing: watch::Receiver<bool>,
-    direction: Direction,
+    kind: SocketKind,
 ) {
     let mut guard = (rules.guard)();
     let mut assembler = Assembler::default();
@@ -219,9 +222,10 @@ async fn relay(
     drop(peer);
     let goodbye = guard.goodbye();
     let last_bytes = [assembler.complete(), &goodbye].concat();
-    let may_have_backlog = match direction {
-        Direction::Inbound => assembler.total_bytes() > READ_BUFFER_BYTES,
-        Direction::Outbound => !assembler.complete().is_empty(),
+    let may_have_backlog = match kind {
+        SocketKind::DealerOrRouter => true,
+        SocketKind::Listening => assembler.total_bytes() > READ_BUFFER_BYTES,
+        SocketKind::Connecting => !assembler.complete().is_empty(),
     };
     let give_up = async {
         // Closing now could cut a message that a busy socket has yet to read, so wait for as long as the relay runs.
@@ -232,13 +236,13 @@ async fn relay(
     };
     tokio::select! {
         biased;
-        _ = close_socket(socket, &last_bytes, direction) => {}
+        _ = close_socket(socket, &last_bytes, kind) => {}
         () = give_up => {}
     }
 }
 
 /// Sends `last_bytes` and the end of the stream to the socket, and waits for its reaction.
-async fn close_socket(socket: Box<dyn Wire>, last_bytes: &[u8], direction: Direction) -> io::Result<()> {
+async fn close_socket(socket: Box<dyn Wire>, last_bytes: &[u8], kind: SocketKind) -> io::Result<()> {
     let (mut from_socket, mut to_socket) = split(socket);
     let mut discarded = sink();
     tokio::select! {
@@ -248,10 +252,12 @@ async fn close_socket(socket: Box<dyn Wire>, last_bytes: &[u8], direction: Direc
         _ = copy(&mut from_socket, &mut discarded) => return Ok(()),
     }
     to_socket.shutdown().await?;
-    match direction {
-        Direction::Inbound => copy(&mut from_socket, &mut discarded).await.map(drop),
+    match kind {
+        SocketKind::DealerOrRouter | SocketKind::Listening => {
+            copy(&mut from_socket, &mut discarded).await.map(drop)
+        }
         // A socket that reads sees the end of the stream and closes. One that only writes gets an error instead.
-        Direction::Outbound => from_socket.read(&mut [0]).await.map(drop),
+        SocketKind::Connecting => from_socket.read(&mut [0]).await.map(drop),
     }
 }
 

@@ -5,7 +5,7 @@
 use super::lengths::GateError;
 use super::redial::{ATTEMPT_TIMEOUT, Backend, backend_freed, redial, socket_dropped};
 use super::wire::{Listener, Wire, dial_within};
-use super::{Direction, RETRY_DELAY, Rules, closed, relay, serve};
+use super::{RETRY_DELAY, Rules, SocketKind, closed, relay, serve};
 use crate::endpoint::{EndpointError, endpoint, is_unreachable_for_now, retry_connect};
 use crate::linger::Lingering;
 use simnet::text::warn;
@@ -111,21 +111,25 @@ async fn start_relay(
     let (closing, mut close_signal) = watch::channel(false);
     let peer = peer.to_string();
     let backend = Arc::downgrade(&socket.backend());
-    let kind = socket.backend().socket_type();
+    let socket_type = socket.backend().socket_type();
+    let kind = match socket_type {
+        SocketType::DEALER | SocketType::ROUTER => SocketKind::DealerOrRouter,
+        _ => SocketKind::Connecting,
+    };
 
     // Dropping the `JoinSet` aborts the relay's task, unless the attempt succeeds and detaches it.
     let mut relaying = JoinSet::new();
     relaying.spawn(async move {
         // This sender is dropped when the task ends, which completes `Outbound::ends`.
         let _running: oneshot::Sender<Infallible> = running;
-        if matches!(kind, SocketType::SUB | SocketType::XSUB) {
+        if matches!(socket_type, SocketType::SUB | SocketType::XSUB) {
             // These sockets reconnect, so the relay accepts until it is closed or the socket is dropped.
             let closing = close_signal.clone();
             let end = closed(&mut close_signal);
             keep_for(Some(backend), listener, wire, peer, rules, closing, end).await;
         } else if let Ok((socket, _)) = listener.accept().await {
             drop(listener);
-            relay(wire, socket, &rules, close_signal, Direction::Outbound).await;
+            relay(wire, socket, &rules, close_signal, kind).await;
         }
     });
     socket.connect(&inside).await?;
@@ -188,7 +192,7 @@ async fn keep_for(
                     wire = redial(&peer) => wire,
                 },
             };
-            relay(wire, socket, &rules, closing, Direction::Outbound).await;
+            relay(wire, socket, &rules, closing, SocketKind::Connecting).await;
             connection_ended.notify_one();
         }
     })
@@ -218,7 +222,9 @@ mod tests {
     use crate::attach;
     use crate::linger;
     use crate::relay::Inbound;
-    use crate::relay::inbound::tests::{ANY_PORT, TIMEOUT, listening};
+    use crate::relay::inbound::tests::{
+        ANY_PORT, TIMEOUT, UNREAD_FRAMES, expect_unread_messages, listening, send_past_the_close_timeout,
+    };
     use crate::relay::wire::address_of;
     use futures_util::StreamExt;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -572,6 +578,24 @@ mod tests {
         let event = timeout(TIMEOUT, events.next()).await;
         assert!(matches!(event, Ok(Some(SocketEvent::Disconnected(_)))), "{event:?}");
         assert!(push.send("late".into()).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn dealer_keeps_unread_replies_while_it_sends_to_a_closed_server() {
+        crate::stepped_clock::use_stepped_clock();
+        let (listener, at, hello) = raw_peer("ROUTER").await;
+        let ((mut dealer, mut outbound), mut server) =
+            tokio::join!(connected::<DealerSocket>(&at), greet(&listener, &hello));
+        server.write_all(UNREAD_FRAMES).await.unwrap();
+        server.shutdown().await.unwrap();
+
+        send_past_the_close_timeout(&mut dealer, "request".into()).await;
+
+        expect_unread_messages(&mut dealer).await;
+        tokio::select! {
+            () = async { while dealer.recv().await.is_err() {} } => panic!("no reply is left"),
+            ended = timeout(TIMEOUT, outbound.ended()) => ended.expect("the relay should end after the last reply"),
+        }
     }
 
     #[tokio::test]

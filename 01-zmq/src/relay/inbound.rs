@@ -97,7 +97,7 @@ impl Inbound {
             address,
             visits,
             closing,
-            task: tokio::spawn(keep_for(kind, listener, behind, rules, close_signal)),
+            task: tokio::spawn(keep_with_kind(kind, listener, behind, rules, close_signal)),
         })
     }
 
@@ -192,12 +192,14 @@ impl Inbound {
 
 /// Relays each accepted peer to the socket that listens at `behind`. After the relay is closed, waits for the
 /// open connections to end.
+///
+/// Use [`Inbound`] for a DEALER or ROUTER, because only it preserves the unread messages of a peer that has disconnected.
 pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: watch::Receiver<bool>) {
-    keep_for(SocketKind::Listening, listener, behind, rules, closing).await;
+    keep_with_kind(SocketKind::Listening, listener, behind, rules, closing).await;
 }
 
 /// Like [`keep`], for a socket of a known kind.
-async fn keep_for(
+async fn keep_with_kind(
     kind: SocketKind,
     listener: Listener,
     behind: String,
@@ -232,7 +234,7 @@ pub(super) mod tests {
     use futures_util::StreamExt;
     use simnet::local::zmtp::handshake;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::time::sleep;
+    use tokio::time::{Instant, sleep};
     use zeromq::{PullSocket, PushSocket, SocketSend, SubSocket, ZmqMessage};
 
     pub const TIMEOUT: Duration = Duration::from_secs(20);
@@ -250,9 +252,11 @@ pub(super) mod tests {
 
     /// Sends `message` repeatedly, for longer than a relay waits for other kinds of sockets to close.
     pub async fn send_past_the_close_timeout(socket: &mut impl SocketSend, message: ZmqMessage) {
-        for _ in 0..12 {
-            let _ = socket.send(message.clone()).await;
-            sleep(CLOSE_TIMEOUT / 8).await;
+        const SEND_INTERVAL: Duration = Duration::from_millis(100);
+        let end = Instant::now() + CLOSE_TIMEOUT * 3 / 2;
+        while Instant::now() < end {
+            socket.send(message.clone()).await.expect("the relay should accept the socket's writes");
+            sleep(SEND_INTERVAL).await;
         }
     }
 
@@ -356,13 +360,20 @@ pub(super) mod tests {
         crate::stepped_clock::use_stepped_clock();
         let (mut router, relay) = listening::<zeromq::RouterSocket>(Rules::default()).await;
         let mut client = raw_peer(&relay, "DEALER", b"\0\x05first").await;
-        let first_request = router.recv().await.unwrap();
+        let first_request = timeout(TIMEOUT, router.recv()).await.unwrap().unwrap();
         client.write_all(UNREAD_FRAMES).await.unwrap();
         client.shutdown().await.unwrap();
 
         send_past_the_close_timeout(&mut router, first_request).await;
 
         expect_unread_messages(&mut router).await;
+        // Without `closing`, the relay stops accepting, and its task ends when this connection has closed.
+        let Inbound { task, closing, .. } = relay;
+        drop(closing);
+        tokio::select! {
+            received = router.recv() => panic!("the router received an extra request: {received:?}"),
+            ended = timeout(TIMEOUT, task) => ended.expect("the relay should close after the last request").unwrap(),
+        }
     }
 
     /// The peer resets its connection while the buffers are full in both directions.

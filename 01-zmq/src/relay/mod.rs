@@ -176,7 +176,7 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SocketKind {
     /// A DEALER or ROUTER. It discards a connection's unread messages when a write fails, so the relay accepts its
-    /// writes until it has read them all.
+    /// writes until the socket has read the end of the stream.
     DealerOrRouter,
     /// Any other socket that listens.
     Listening,
@@ -228,7 +228,7 @@ async fn relay(
         SocketKind::Connecting => !assembler.complete().is_empty(),
     };
     let give_up = async {
-        // Closing now could cut a message that a busy socket has yet to read, so wait for as long as the relay runs.
+        // Closing now could lose messages that a busy socket has yet to read, so wait for as long as the relay runs.
         if may_have_backlog {
             closed(&mut closing).await;
         }

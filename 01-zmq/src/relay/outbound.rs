@@ -31,7 +31,7 @@ pub struct Outbound {
 
 impl Outbound {
     /// Waits until the connection has closed. For a SUB or XSUB, which reconnects, waits until the socket is
-    /// dropped.
+    /// dropped. A DEALER or ROUTER must first read the connection's remaining messages.
     pub async fn ended(&mut self) {
         let _ = (&mut self.ends).await;
     }
@@ -593,7 +593,7 @@ mod tests {
 
         expect_unread_messages(&mut dealer).await;
         tokio::select! {
-            () = async { while dealer.recv().await.is_err() {} } => panic!("no reply is left"),
+            () = async { while dealer.recv().await.is_err() {} } => panic!("the dealer received an extra reply"),
             ended = timeout(TIMEOUT, outbound.ended()) => ended.expect("the relay should end after the last reply"),
         }
     }

@@ -210,6 +210,9 @@ async fn work(time: Duration, request: Frames) -> Frames {
 async fn link(number: usize, mut dealer: Dealer, mut requests: Receiver<Frames>, events: Sender<Downstream>) {
     loop {
         let event = tokio::select! {
+            // A disconnection shows only after the replies before it. A request that is sent earlier would be lost.
+            biased;
+            arrival = dealer.recv() => Downstream::Arrival(number, arrival),
             request = requests.recv() => match request {
                 None => return,
                 Some(frames) => match dealer.send(frames).await {
@@ -217,7 +220,6 @@ async fn link(number: usize, mut dealer: Dealer, mut requests: Receiver<Frames>,
                     Err(Away(frames)) => Downstream::Away(number, frames),
                 },
             },
-            arrival = dealer.recv() => Downstream::Arrival(number, arrival),
         };
         if events.send(event).await.is_err() {
             return;
@@ -232,6 +234,49 @@ fn last_frame_text(frames: &Frames) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use simnet::local::zmtp::handshake;
+    use simnet::test_kit::TIMEOUT;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+    use tokio::time::timeout;
+
+    /// Returns a dealer whose server has sent `count` replies and closed the connection.
+    async fn dealer_with_unread_replies(count: usize) -> Dealer {
+        const REPLY_FRAME: &[u8] = b"\0\x05reply";
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = listener.local_addr().unwrap().to_string();
+        let accepting = async {
+            let (mut server, _) = listener.accept().await.unwrap();
+            server.write_all(&handshake("ROUTER")).await.unwrap();
+            server
+        };
+        let (dealer, mut server) = tokio::join!(Dealer::connect(&endpoint, TIMEOUT), accepting);
+
+        server.write_all(&REPLY_FRAME.repeat(count)).await.unwrap();
+        server.shutdown().await.unwrap();
+        // The relay closes this connection when it passes the end of the stream to the socket.
+        timeout(TIMEOUT, server.read_to_end(&mut Vec::new())).await.unwrap().unwrap();
+        dealer.unwrap()
+    }
+
+    #[tokio::test]
+    #[ignore = "needs the finished lab"]
+    async fn request_for_a_closed_server_is_returned_after_its_replies() {
+        const REPLY_COUNT: usize = 20;
+        let dealer = dealer_with_unread_replies(REPLY_COUNT).await;
+        let (queue, requests) = channel(1);
+        let (events, mut downstream) = channel(MAX_IN_FLIGHT);
+        queue.try_send(vec![b"request".to_vec()]).unwrap();
+
+        tokio::spawn(link(0, dealer, requests, events));
+
+        let mut next_event = async || timeout(TIMEOUT, downstream.recv()).await.unwrap().unwrap();
+        for _ in 0..REPLY_COUNT {
+            assert!(matches!(next_event().await, Downstream::Arrival(_, Arrival::Message(_))));
+        }
+        assert!(matches!(next_event().await, Downstream::Arrival(_, Arrival::Lost)));
+        assert!(matches!(next_event().await, Downstream::Away(..)));
+    }
 
     #[test]
     #[ignore = "needs the finished lab"]

@@ -19,8 +19,9 @@
 //!   it until it has reconnected.
 //! - **After a reconnect, all messages go to the restarted server**, in order and at most once each.
 //! - [`Push`] notices the close of a connection in the background. [`Dealer`] notices it only after `recv` has
-//!   returned the messages that arrived before it, so receive those before you send. The messages that either
-//!   accepts between the server's crash and that moment are lost.
+//!   returned the messages that arrived before it, and reconnects only then. The messages that either accepts
+//!   between the server's crash and that moment are lost, so a caller that does not resend gives `recv` priority
+//!   over `send`.
 //!
 //! No socket can guarantee more, because only a reply proves that a message has arrived. For at-least-once
 //! delivery, keep each request in [`Unanswered`] until it is answered, and resend it after a reconnect. It

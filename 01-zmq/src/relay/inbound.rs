@@ -193,7 +193,7 @@ impl Inbound {
 /// Relays each accepted peer to the socket that listens at `behind`. After the relay is closed, waits for the
 /// open connections to end.
 ///
-/// Use [`Inbound`] for a DEALER or ROUTER, because only it preserves the unread messages of a peer that has disconnected.
+/// For a DEALER or ROUTER, use [`Inbound`], which waits until the socket has read the messages of a disconnected peer.
 pub async fn keep(listener: Listener, behind: String, rules: Rules, closing: watch::Receiver<bool>) {
     keep_with_kind(SocketKind::Listening, listener, behind, rules, closing).await;
 }
@@ -367,7 +367,7 @@ pub(super) mod tests {
         send_past_the_close_timeout(&mut router, first_request).await;
 
         expect_unread_messages(&mut router).await;
-        // Without `closing`, the relay stops accepting, and its task ends when this connection has closed.
+        // Dropping `closing` stops the relay from accepting, so its task ends when this connection has closed.
         let Inbound { task, closing, .. } = relay;
         drop(closing);
         tokio::select! {

@@ -31,7 +31,8 @@ pub struct Outbound {
 
 impl Outbound {
     /// Waits until the connection has closed. For a SUB or XSUB, which reconnects, waits until the socket is
-    /// dropped. A DEALER or ROUTER must first read the connection's remaining messages.
+    /// dropped. For a DEALER or ROUTER, keep a call of `recv` pending, because the connection closes only when the
+    /// socket has read the end of the stream.
     pub async fn ended(&mut self) {
         let _ = (&mut self.ends).await;
     }

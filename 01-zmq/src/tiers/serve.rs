@@ -56,6 +56,7 @@ pub enum Event {
 }
 
 /// A message to the event loop from the task that handles the connection to one server of the next tier.
+#[derive(Debug, PartialEq)]
 enum Downstream {
     Arrival(usize, Arrival),
     /// The request could not be sent, and should go to another server.
@@ -210,7 +211,8 @@ async fn work(time: Duration, request: Frames) -> Frames {
 async fn link(number: usize, mut dealer: Dealer, mut requests: Receiver<Frames>, events: Sender<Downstream>) {
     loop {
         let event = tokio::select! {
-            // A disconnection shows only after the replies before it. A request that is sent earlier would be lost.
+            // Receive first, because the dealer reports a disconnection only after the replies before it, and until
+            // then it accepts requests that are lost.
             biased;
             arrival = dealer.recv() => Downstream::Arrival(number, arrival),
             request = requests.recv() => match request {
@@ -254,7 +256,7 @@ mod tests {
 
         server.write_all(&REPLY_FRAME.repeat(count)).await.unwrap();
         server.shutdown().await.unwrap();
-        // The relay closes this connection when it passes the end of the stream to the socket.
+        // The relay closes this connection and its connection to the socket in one step of this single thread.
         timeout(TIMEOUT, server.read_to_end(&mut Vec::new())).await.unwrap().unwrap();
         dealer.unwrap()
     }
@@ -266,16 +268,19 @@ mod tests {
         let dealer = dealer_with_unread_replies(REPLY_COUNT).await;
         let (queue, requests) = channel(1);
         let (events, mut downstream) = channel(MAX_IN_FLIGHT);
-        queue.try_send(vec![b"request".to_vec()]).unwrap();
+        let request = vec![b"request".to_vec()];
+        queue.try_send(request.clone()).unwrap();
 
         tokio::spawn(link(0, dealer, requests, events));
 
-        let mut next_event = async || timeout(TIMEOUT, downstream.recv()).await.unwrap().unwrap();
+        let mut next_event = async || {
+            timeout(TIMEOUT, downstream.recv()).await.expect("the link should report another event").unwrap()
+        };
         for _ in 0..REPLY_COUNT {
-            assert!(matches!(next_event().await, Downstream::Arrival(_, Arrival::Message(_))));
+            assert_eq!(next_event().await, Downstream::Arrival(0, Arrival::Message(vec![b"reply".to_vec()])));
         }
-        assert!(matches!(next_event().await, Downstream::Arrival(_, Arrival::Lost)));
-        assert!(matches!(next_event().await, Downstream::Away(..)));
+        assert_eq!(next_event().await, Downstream::Arrival(0, Arrival::Lost));
+        assert_eq!(next_event().await, Downstream::Away(0, request));
     }
 
     #[test]

@@ -44,7 +44,7 @@ pub struct Member {
 
 /// A pending request. Each variant holds the index of the value that it concerns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Request {
+pub(crate) enum Request {
     Put(u32),
     Get(u32),
     Audit(u32),
@@ -92,9 +92,14 @@ impl Client {
         self.pending.len()
     }
 
-    /// Returns whether the client is waiting for the reply to `rpc`.
-    pub(crate) fn is_pending(&self, rpc: &Id) -> bool {
-        self.pending.contains_key(rpc)
+    /// Returns the request `rpc`, if the client is waiting for its reply.
+    pub(crate) fn pending_request(&self, rpc: &Id) -> Option<Request> {
+        self.pending.get(rpc).copied()
+    }
+
+    /// Returns the RPC id of the latest request.
+    pub(crate) fn latest_rpc(&self) -> Id {
+        Id::of(self.requests.to_be_bytes())
     }
 
     pub(crate) fn start(&mut self, ctx: &mut Ctx<'_>) {
@@ -154,7 +159,7 @@ impl Client {
             .collect();
 
         self.requests += 1;
-        let rpc = Id::of(self.requests.to_be_bytes());
+        let rpc = self.latest_rpc();
         self.pending.insert(rpc, kind);
         ctx.set_timer(Timer::Answer(rpc), self.work.patience);
 

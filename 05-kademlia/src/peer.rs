@@ -134,6 +134,8 @@ pub struct Peer {
     /// The number of attempts to join so far, capped at 4. The delay before the next attempt doubles with
     /// each.
     pub(crate) tries: u32,
+    /// The earliest time at which the end of an outage makes the node ping all contacts.
+    next_outage_check: Time,
     has_new_ids: bool,
     /// The time at which the node leaves. It notifies no other node, so leaving looks like a crash.
     leaves: Option<Time>,
@@ -177,6 +179,7 @@ impl Peer {
             has_joined: false,
             has_met: false,
             tries: 0,
+            next_outage_check: Time::ZERO,
             has_new_ids: false,
             leaves: None,
             has_left: false,
@@ -358,9 +361,7 @@ impl Peer {
         let was_isolated = self.has_met && self.table.is_alone();
         let heard = self.table.heard(contact, ctx.now());
         if was_isolated && !self.table.is_alone() {
-            // An outage has ended. Lookups skip stale contacts as soon as one contact is live, so ping them
-            // now instead of at the next hourly check. Each of them does the same if it was isolated too.
-            self.check(ctx);
+            self.check_after_outage(ctx);
         }
 
         // An address belongs to one node, so a new id at a known address means that the node has restarted.
@@ -382,6 +383,20 @@ impl Peer {
             Heard::Known | Heard::Spare => {}
             Heard::Added => self.welcome(contact, ctx),
             Heard::Doubted(oldest) => self.ping(Some(oldest.id), oldest.address, ctx),
+        }
+    }
+
+    /// Pings all contacts after an outage, because lookups skip stale contacts as soon as one contact is live. Each
+    /// of them does the same if it was isolated too.
+    ///
+    /// If round trips exceed the timeout, every ping times out, and every received one seems to end an outage. The
+    /// nodes would then flood each other, so a further check has to wait.
+    fn check_after_outage(&mut self, ctx: &mut Ctx<'_>) {
+        if ctx.now() < self.next_outage_check {
+            ctx.set_timer(Timer::Check, self.next_outage_check - ctx.now());
+        } else {
+            self.next_outage_check = ctx.now() + self.settings.quiet();
+            self.check(ctx);
         }
     }
 

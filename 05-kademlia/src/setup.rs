@@ -183,6 +183,11 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_e_finds_every_living_value_after_any_storm";
     const GOAL: &'static str = "after the storm, the client's requests are answered, and every value that a running node stores is found";
     const SETTLED: Option<&'static str> = Some(FOUND);
+    const ROUND_TRIP: Duration = Duration::from_millis(50);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("patience", &mut self.patience)]
+    }
 
     fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
         Some(Box::new(Operations::default()))
@@ -393,7 +398,8 @@ impl Setup for Roles {
         let percent = mean(100 * found as u64, looked);
         let requests = puts.iter().map(|(_, steps)| steps.len() as u64).sum();
         let mean_hops = mean(hop_counts.iter().sum(), hop_counts.len());
-        let max = hop_counts.iter().max().unwrap_or(&0);
+        let max_hops = hop_counts.iter().max();
+        let hops_text = max_hops.map(|max| format!("{mean_hops}, at most {max}"));
         let measures = facts([
             ("stored", json!(stored)),
             ("copies", quotient(copies, stored as u64)),
@@ -401,14 +407,14 @@ impl Setup for Roles {
             ("found", json!(found)),
             ("found_percent", quotient(100 * found as u64, looked as u64)),
             ("hops", quotient(hop_counts.iter().sum(), hop_counts.len() as u64)),
-            ("max_hops", json!(max)),
+            ("max_hops", json!(max_hops)),
         ]);
         facts([
             ("values_stored", json!(format!("{stored} of {}, {mean_copies} copies each", self.values))),
             ("values_found", json!(format!("{found} of {looked} lookups, {percent} %"))),
             ("requests_until_found", json!(mean(requests_per_get.iter().sum(), looked))),
             ("requests_of_a_whole_lookup", json!(mean(requests, stored))),
-            ("hops_to_the_nearest_node", json!(format!("{mean_hops}, at most {max}"))),
+            ("hops_to_the_nearest_node", json!(hops_text)),
             ("one_lookup", json!(example.map(|(key, steps)| picture::lookup(*key, steps, address_name)))),
             ("measures", measures.into()),
         ])
@@ -518,6 +524,8 @@ fn last_hop(steps: &[Step]) -> Option<u64> {
 /// Formats a mean with one decimal place, such as `2.4`, using only integer arithmetic.
 fn mean(sum: u64, count: usize) -> String {
     // Adding half of the divisor rounds to the nearest tenth.
-    let tenths = (10 * sum + count as u64 / 2) / (count as u64).max(1);
+    let Some(tenths) = (10 * sum + count as u64 / 2).checked_div(count as u64) else {
+        return "–".to_string();
+    };
     format!("{}.{}", tenths / 10, tenths % 10)
 }

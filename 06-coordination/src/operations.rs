@@ -1,7 +1,9 @@
 //! Writes an experiment's log of operations: one row for each request that a client's program sends. Provided code.
 
+use crate::error::Error;
 use crate::message::Message;
 use crate::node::Node;
+use crate::request::Response;
 use simnet::lab::operations::{Log, Logger, RowId, Status};
 use simnet::{MonitorEvent, NodeId, Nodes};
 use std::collections::BTreeMap;
@@ -37,10 +39,10 @@ impl Connection {
                 self.fail_pending(log);
             }
             Message::Notify { connection, place, .. } if self.accepts(connection, place) => self.next += 1,
-            Message::Answer { connection, place, xid, .. } if self.accepts(connection, place) => {
+            Message::Answer { ref result, connection, place, xid, .. } if self.accepts(connection, place) => {
                 self.next += 1;
                 if let Some(row) = self.pending.remove(&xid) {
-                    log.set(row, Status::Ok);
+                    log.set(row, status_of(result));
                 }
             }
             _ => {}
@@ -49,6 +51,14 @@ impl Connection {
 
     fn accepts(&self, connection: u64, place: u64) -> bool {
         self.is_open && connection == self.id && place == self.next
+    }
+}
+
+/// Returns the status of an answered request. An error that describes the state of the tree is a correct answer.
+fn status_of(result: &Result<Response, Error>) -> Status {
+    match result {
+        Ok(_) | Err(Error::NoNode | Error::NodeExists | Error::BadVersion | Error::NotEmpty) => Status::Ok,
+        Err(_) => Status::Failed,
     }
 }
 

@@ -173,6 +173,11 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "coordination";
     const STORM_TEST: &'static str = "part_e_every_recipe_ends_after_any_storm";
     const GOAL: &'static str = "every client's program finishes once the faults stop";
+    const ROUND_TRIP: Duration = Duration::from_millis(200);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("timeout", &mut self.timeout), ("tick", &mut self.tick)]
+    }
 
     fn operation_logger(&self) -> Option<Box<dyn Logger<Node>>> {
         Some(Box::new(Operations::default()))

@@ -8,6 +8,7 @@ use crate::node::{Node, View};
 use crate::rules::Invariants;
 use serde_json::json;
 use simnet::checked::{Duplicates, Question};
+use simnet::delay::Micros;
 use simnet::lab::{Bounds, Call, Outputs, Progress, Setup, TestCase, history_of, in_range};
 use simnet::linearizability::{self, Consensus, ConsensusOp};
 use simnet::random::Purpose;
@@ -98,6 +99,16 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "paxos";
     const STORM_TEST: &'static str = "part_e_decides_after_any_storm";
     const GOAL: &'static str = LIVENESS;
+    const ROUND_TRIP: Duration = Duration::from_millis(30);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![
+            ("resend", &mut self.resend),
+            ("back_off", &mut self.back_off),
+            ("ask", &mut self.ask),
+            ("retry", &mut self.retry),
+        ]
+    }
 
     fn check(&self) -> Result<(), String> {
         in_range(&[

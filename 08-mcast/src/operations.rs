@@ -25,9 +25,8 @@ struct Stream {
 
 impl Stream {
     fn join(&mut self, first: u32, log: &mut Log) {
-        // A receiver whose session has expired joins again, and does not report what it has missed meanwhile.
-        let status = if self.next.is_some() { Status::Failed } else { Status::Skipped };
-        self.rows.end_pending(log, ..first, status);
+        // The receiver was running when these packets were sent, although it does not report them as lost.
+        self.rows.end_pending(log, ..first, Status::Failed);
         self.rows.report(log, first.., Status::Pending);
         self.advance_from(first);
     }
@@ -63,10 +62,8 @@ impl Stream {
     }
 
     fn crash(&mut self, log: &mut Log) {
-        match self.next.take() {
-            Some(_) => self.rows.crash(log),
-            None => self.rows.end_pending(log, .., Status::Skipped),
-        }
+        self.next = None;
+        self.rows.crash(log);
         self.early.clear();
     }
 }

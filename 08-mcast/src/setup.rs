@@ -204,6 +204,11 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_d_everybody_gets_everything_or_is_told_after_any_storm";
     const GOAL: &'static str = GOAL;
     const TRANSPORT: TransportKind = TransportKind::Datagram;
+    const ROUND_TRIP: Duration = Duration::from_millis(200);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("back_off", &mut self.back_off)]
+    }
 
     fn multicasts(&self) -> bool {
         true

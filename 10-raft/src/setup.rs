@@ -12,11 +12,12 @@ pub use storms::{
 use crate::client::{Client, MAX_PROMOTION_RETRIES};
 use crate::config::Config;
 use crate::member::{MAX_COMMAND_BYTES, Member};
+use crate::message::Reply;
 use crate::nemesis;
 use crate::node::{Node, Output};
 use crate::reads::Reading;
 use crate::rules::{self, EQUAL, GOAL, LED, Rules};
-use crate::store::Store;
+use crate::store::{Response, Store};
 use serde_json::{Map, Value, json};
 use simnet::checked::{Duplicates, Question};
 use simnet::delay::Micros;
@@ -78,6 +79,20 @@ impl Setup for Roles {
         let member = node.member()?;
         if member.leads() { Some(format!("term {}", member.term)) } else { None }
     });
+    const ROUND_TRIP: Duration = Duration::from_millis(80);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("election", &mut self.election), ("heartbeat", &mut self.heartbeat)]
+    }
+
+    fn is_failure(output: &Output<Store>) -> bool {
+        let Output::Answered(reply) = output else { return false };
+        match reply {
+            Reply::Done(response) => *response == Response::TooLong,
+            Reply::Opened { .. } | Reply::Changed | Reply::Status(_) => false,
+            Reply::NotLeader { .. } | Reply::Expired | Reply::Refused(_) | Reply::TooLong { .. } => true,
+        }
+    }
 
     fn longest_message(&self, transport: TransportKind) -> usize {
         if self.longest > 0 { self.longest as usize } else { transport.longest_message() }

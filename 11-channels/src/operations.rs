@@ -46,9 +46,10 @@ impl Logger<Node> for Operations {
             }
             MonitorEvent::Output { output: Output::Settled(name, outcome), .. } => {
                 let Some(job) = self.jobs.get(name) else { return };
-                log.end(job.settled, Status::Ok);
+                let is_delivered = *outcome == Outcome::Delivered;
+                log.end(job.settled, if is_delivered { Status::Ok } else { Status::Failed });
                 // A delivered job may wait in a buffer. Any other has failed, unless a receiver still takes it.
-                if *outcome != Outcome::Delivered || job.has_seen_crash {
+                if !is_delivered || job.has_seen_crash {
                     log.end(job.received, Status::Failed);
                 }
             }

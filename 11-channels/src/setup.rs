@@ -215,6 +215,17 @@ impl Setup for Roles {
         let member = node.peer().member();
         if member.leads() { Some(format!("term {}", member.status().term)) } else { None }
     });
+    const ROUND_TRIP: Duration = Duration::from_millis(80);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![
+            ("resend", &mut self.resend),
+            ("silence", &mut self.silence),
+            ("round", &mut self.round),
+            ("election", &mut self.election),
+            ("heartbeat", &mut self.heartbeat),
+        ]
+    }
 
     fn longest_message(&self, transport: TransportKind) -> usize {
         self.longest_message.map_or(transport.longest_message(), |bytes| bytes as usize)

@@ -25,8 +25,9 @@ pub struct Measures {
     pub refused: u64,
     /// The time from publication to each delivery, in microseconds, in ascending order.
     pub latencies_us: Vec<u64>,
-    /// The longest time between two consecutive deliveries at any subscriber, in microseconds.
-    pub takeover_us: u64,
+    /// The longest time between two consecutive deliveries at any subscriber, in microseconds, or `None` if no
+    /// subscriber has delivered two samples.
+    pub takeover_us: Option<u64>,
 }
 
 impl Measures {
@@ -49,7 +50,7 @@ impl Measures {
                     }
                     if let Some(previous) = last_delivery.insert(*node, *at) {
                         let gap_us = (*at - previous).as_micros() as u64;
-                        measures.takeover_us = measures.takeover_us.max(gap_us);
+                        measures.takeover_us = measures.takeover_us.max(Some(gap_us));
                     }
                 }
                 Output::Missed { count, .. } => measures.missed += count,
@@ -65,9 +66,9 @@ impl Measures {
         measures
     }
 
-    /// Returns the given percentile of the latencies, in microseconds, or 0 if no sample was delivered.
-    pub fn percentile(&self, percent: usize) -> u64 {
-        simnet::report::percentile(&self.latencies_us, percent).unwrap_or(0)
+    /// Returns the given percentile of the latencies, in microseconds, or `None` if no sample was delivered.
+    pub fn percentile(&self, percent: usize) -> Option<u64> {
+        simnet::report::percentile(&self.latencies_us, percent)
     }
 
     /// Returns the metrics as the `outcome` object of a run's report.

@@ -9,6 +9,9 @@ use simnet::lab::operations::{Deliveries, Log, Logger, Status};
 use simnet::{MonitorEvent, NodeId, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
 
+const LOST_BEFORE_JOIN: &str = "samples were lost before a running subscriber had joined their stream, and count as \
+                                `failed`; next: to publish only after the discovery, raise roles.begins";
+
 /// The deliveries that the subscribers expect.
 pub(crate) struct Operations {
     roles: Roles,
@@ -65,8 +68,11 @@ impl Operations {
 
         let first = number.saturating_add(1).saturating_sub(count);
         stream.report(log, (session, first)..=(session, number), status);
-        // A subscriber reports every sample since it has joined, so any earlier one was not owed.
-        stream.end_pending(log, ..(session, first), Status::Skipped);
+        // A subscriber reports every sample since it has joined. It was already running when any earlier one that is
+        // still pending was published, so that one is lost.
+        if stream.end_pending(log, ..(session, first), Status::Failed) > 0 {
+            log.note(LOST_BEFORE_JOIN);
+        }
     }
 
     fn crash(&mut self, node: NodeId, log: &mut Log) {

@@ -188,6 +188,16 @@ impl Setup for Roles {
         Role::Broker(broker) => broker.leads().map(|epoch| format!("group {}, epoch {epoch}", broker.group)),
         _ => None,
     });
+    const ROUND_TRIP: Duration = Duration::from_millis(30);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("lease", &mut self.lease), ("election", &mut self.election), ("look", &mut self.look)]
+    }
+
+    /// On a slow network, discovery would outlast the whole workload.
+    fn defaults_with_scaled_timers(&self) -> Vec<(&'static str, Micros)> {
+        vec![("begins", Micros(self.lease.0.saturating_mul(2)))]
+    }
 
     fn leader_group(node: &Node) -> u32 {
         match node.role() {

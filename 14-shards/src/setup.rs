@@ -289,6 +289,20 @@ impl Setup for Roles {
         _ => {}
     });
 
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        let mut timers = vec![
+            ("request_timeout", &mut self.request_timeout),
+            ("lock_ttl", &mut self.lock_ttl),
+            ("transaction_timeout", &mut self.transaction_timeout),
+            ("change_interval", &mut self.change_interval),
+            ("collect_interval", &mut self.collect_interval),
+        ];
+        if let Some(raft) = &mut self.raft {
+            timers.push(("raft.election", &mut raft.election));
+        }
+        timers
+    }
+
     fn check(&self) -> Result<(), String> {
         const HOUR_US: u64 = 3_600_000_000;
         in_range(&[

@@ -103,17 +103,19 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_e_all_services_converge_after_any_storm";
     const GOAL: &'static str = "every client finishes its requests and its final read";
 
-    /// Times each request from its invocation to its reply, which may be an error.
+    /// Times each request from its invocation to its reply. No workload expects an error, so that is a failure.
     const LATENCIES: Option<Latencies<Self::Node>> = Some(|event, watch| {
         let MonitorEvent::Output { node, output } = *event else { return };
         match output {
             // A client has one request at a time.
             Event::Invoked { .. } => watch.start_anew(node),
+            Event::Replied(reply) if reply.kind() == "error" => watch.abandon(node),
             Event::Replied(_) => watch.stop("request", node, node),
             Event::TimedOut { .. } => watch.abandon(node),
             _ => {}
         }
     });
+    const ROUND_TRIP: Duration = Duration::from_millis(40);
 
     fn check(&self) -> Result<(), String> {
         in_range(&[

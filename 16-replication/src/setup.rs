@@ -88,6 +88,11 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
         Protocol::Causal => "part_e_causal_and_convergent_in_any_storm",
     };
     const GOAL: &'static str = PROGRESS;
+    const ROUND_TRIP: Duration = Duration::from_millis(40);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("retransmit", &mut self.0.retransmit)]
+    }
 
     fn check(&self) -> Result<(), String> {
         self.0.check(Self::STORE)

@@ -26,6 +26,11 @@ impl Setup for Roles {
     const PROTOCOL: &'static str = "mapreduce";
     const STORM_TEST: &'static str = "part_e_correct_and_live_in_any_storm";
     const GOAL: &'static str = PROGRESS;
+    const ROUND_TRIP: Duration = Duration::from_millis(40);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("tick", &mut self.tick), ("timeout", &mut self.timeout)]
+    }
 
     fn check(&self) -> Result<(), String> {
         self.validate()

@@ -115,6 +115,14 @@ impl<const INDEX: usize> Setup for ProtocolSetup<INDEX> {
     };
     const GOAL: &'static str = PROGRESS;
 
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        if Self::KIND != Protocol::Simplex {
+            return Vec::new();
+        }
+        let timeout = self.0.timeout();
+        vec![("timeout", self.0.timeout.insert(timeout))]
+    }
+
     fn check(&self) -> Result<(), String> {
         self.0.check(Self::KIND)
     }

@@ -1,6 +1,6 @@
 //! Describes a run to [`simnet::lab`]: the nodes, their workload and the possible faults. Provided code.
 
-use super::call::Call;
+use super::call::{Answer, Call};
 use super::client::Client;
 use super::node::{Node, Output};
 use super::request_id::RequestId;
@@ -118,6 +118,14 @@ impl Setup for Roles {
 
     // The protocol handles loss and duplication itself, so it runs directly on UDP.
     const TRANSPORT: TransportKind = TransportKind::Datagram;
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("patience", &mut self.patience)]
+    }
+
+    fn is_failure(output: &Output) -> bool {
+        matches!(output, Output::Answered(Answer::Refused(_)))
+    }
 
     fn check(&self) -> Result<(), String> {
         let Roles { clients, calls, keys, .. } = *self;

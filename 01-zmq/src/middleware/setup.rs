@@ -185,6 +185,11 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_f_the_middleware_survives_any_weather";
     const GOAL: &'static str = ENDED;
     const TRANSPORT: TransportKind = TransportKind::Zmq;
+    const ROUND_TRIP: Duration = Duration::from_millis(50);
+
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("resend", &mut self.resend)]
+    }
 
     fn requested_cadence(&self) -> Option<Cadence> {
         Some(Cadence::new(self.iterations, self.frequency.period().into()))
@@ -427,6 +432,9 @@ pub fn latency_histogram() -> Histogram<u64> {
 
 /// Formats the count and the percentiles of a latency histogram on one line.
 pub fn latency_summary(times: &Histogram<u64>) -> String {
+    if times.is_empty() {
+        return "0 samples".to_string();
+    }
     let [p50, p90, p99] = [0.5, 0.9, 0.99].map(|quantile| times.value_at_quantile(quantile));
     describe_latencies(times.len(), [p50, p90, p99, times.max()])
 }

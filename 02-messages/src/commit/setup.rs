@@ -85,6 +85,10 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_e_all_decide_once_all_have_recovered";
     const GOAL: &'static str = PROGRESS;
 
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("resend", &mut self.resend), ("give_up", &mut self.give_up), ("ask", &mut self.ask)]
+    }
+
     fn check(&self) -> Result<(), String> {
         in_range(&[("the number of votes (one per participant)", self.votes.len() as u64, 1..=100)])?;
         for (name, timeout) in [("resend", self.resend), ("give_up", self.give_up), ("ask", self.ask)] {

@@ -117,6 +117,10 @@ impl Setup for Roles {
     // The link provides reliability itself, so it runs directly on datagrams.
     const TRANSPORT: TransportKind = TransportKind::Datagram;
 
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        vec![("resend", &mut self.resend), ("longest", &mut self.longest)]
+    }
+
     fn check(&self) -> Result<(), String> {
         let highest = u64::from(self.numbers).saturating_sub(1);
         let ranges = [

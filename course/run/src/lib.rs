@@ -2,6 +2,7 @@
 //! package builds all other commands on top of this crate.
 
 pub mod cargo;
+pub mod default_experiment;
 pub mod evidence;
 pub mod failures;
 pub mod kubernetes;

@@ -33,7 +33,7 @@ impl LinkDefaults {
 
     /// Returns a warning for each setting that some of the `entries` of single links override.
     pub fn warnings(&self, entries: &[LinkEntry], graph: &Graph) -> Vec<String> {
-        self.keys.keys().filter_map(|setting| override_warning(setting, entries, graph)).collect()
+        self.keys.keys().filter_map(|setting| Some(find_override(setting, entries, graph)?.warning)).collect()
     }
 }
 
@@ -106,8 +106,16 @@ fn check_value(key: &str, value: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns a warning if some of the `entries` of single links override the topology's `setting`, such as `delay`.
-pub fn override_warning(setting: &str, entries: &[LinkEntry], graph: &Graph) -> Option<String> {
+/// The entries of single links that override a setting of the topology.
+pub struct Override {
+    /// Whether the setting reaches no link at all.
+    pub is_total: bool,
+    /// Names the setting and an entry, and says how to vary that entry.
+    pub warning: String,
+}
+
+/// Returns how the `entries` of single links override the topology's `setting`, such as `delay`, if any does.
+pub fn find_override(setting: &str, entries: &[LinkEntry], graph: &Graph) -> Option<Override> {
     let overrides = |entry: &&LinkEntry| match setting {
         "delay" => entry.delay.is_some(),
         // A link with its own delay does not inherit the jitter.
@@ -122,14 +130,16 @@ pub fn override_warning(setting: &str, entries: &[LinkEntry], graph: &Graph) -> 
     let example = &delayed.or(overriding.first())?.link;
 
     let own = if setting == "jitter" { "delay or jitter" } else { setting };
-    let effect = if overriding.len() >= graph.links.len() {
+    let is_total = overriding.len() >= graph.links.len();
+    let effect = if is_total {
         format!("has no effect, because every link has its own {own}")
     } else {
         format!("does not affect the links that have their own {own}, such as {example}")
     };
-    Some(format!(
+    let warning = format!(
         "topology.{setting} {effect}; next: to vary one link, sweep topology.links.{example}.{setting}"
-    ))
+    );
+    Some(Override { is_total, warning })
 }
 
 /// Fails if the `arguments` of `run` give settings to `--links`, or none to `--link`. The parser's own errors would not
@@ -173,9 +183,10 @@ mod tests {
         let links = json!([{"link": "a-s1", "delay": "0us"}, {"link": "s1-s2", "delay": "9ms"}]);
         let topology: Topology = serde_json::from_value(json!({"kind": "custom", "links": links})).unwrap();
 
-        let warning = override_warning("jitter", &topology.links, &topology.graph(1).unwrap()).unwrap();
+        let Override { is_total, warning } =
+            find_override("jitter", &topology.links, &topology.graph(1).unwrap()).unwrap();
 
-        assert!(warning.contains("has no effect"), "{warning}");
+        assert!(is_total && warning.contains("has no effect"), "{warning}");
         assert!(warning.ends_with("sweep topology.links.s1-s2.jitter"), "{warning}");
     }
 

@@ -205,7 +205,7 @@ pub fn check_warmup(warmup: Micros, outcome: &Outcome) -> Result<()> {
 }
 
 /// Appends the numbers in a lab-specific outcome to `all`, including those in nested tables. For example,
-/// `{"wind":{"p50_us":7}}` gives the time metric `wind p50`.
+/// `{"wind":{"p50_us":7}}` gives the time metric `wind p50`. A time that is `null` was not reached.
 fn collect_metrics(table: &str, fields: &Map<String, Value>, all: &mut Vec<Measured>) {
     for (key, value) in fields {
         if let (VALUES, Value::Object(values)) = (key.as_str(), value) {
@@ -227,8 +227,9 @@ fn collect_metrics(table: &str, fields: &Map<String, Value>, all: &mut Vec<Measu
         }
 
         if let Some(unit_ns) = unit_ns {
-            // Some labs report fractional durations.
-            if let Some(number) = truncate(value) {
+            if value.is_null() {
+                all.push(Measured::new(name, Unit::Time, UNREACHED));
+            } else if let Some(number) = truncate(value) {
                 all.push(Measured::new(name, Unit::Time, number.saturating_mul(unit_ns) / 1_000));
             }
         } else if let Some(number) = value.as_u64() {
@@ -269,7 +270,7 @@ fn split_time_suffix(key: &str) -> (&str, Option<u64>) {
     (key, None)
 }
 
-/// Truncates a non-negative JSON number to an integer.
+/// Truncates a non-negative JSON number to an integer, because some labs report fractional durations.
 fn truncate(value: &Value) -> Option<u64> {
     if let Some(integer) = value.as_u64() {
         return Some(integer);
@@ -295,8 +296,8 @@ pub struct Results {
     pub by_run: BTreeMap<String, Vec<Option<u64>>>,
     /// The notes of each run.
     pub notes: Vec<Vec<String>>,
-    /// The number of runs that have injected none of their experiment's faults. Such a run meets no bound.
-    pub runs_without_faults: usize,
+    /// The number of runs that have skipped one of their experiment's faults. Such a run meets no bound.
+    pub runs_with_skipped_faults: usize,
 }
 
 impl Results {
@@ -308,7 +309,7 @@ impl Results {
             medians: measures.to_vec(),
             by_run: by_run.collect(),
             notes: vec![notes.to_vec()],
-            runs_without_faults: 0,
+            runs_with_skipped_faults: 0,
         }
     }
 
@@ -369,14 +370,14 @@ impl Results {
         Ok((held, line + "\n"))
     }
 
-    /// Returns the line for a bound that fails because of the [runs without faults](Self::runs_without_faults).
-    fn without_faults(&self, name: &str, bound: &Bound) -> String {
+    /// Returns the line for a bound that fails because of the [runs with skipped faults](Self::runs_with_skipped_faults).
+    fn skipped_fault_line(&self, name: &str, bound: &Bound) -> String {
         let runs = match self.notes.len() {
             1 => "the run".to_owned(),
-            all => format!("{} of {all} runs", self.runs_without_faults),
+            all => format!("{} of {all} runs", self.runs_with_skipped_faults),
         };
         format!(
-            "{}bound not met: {runs} injected none of the faults, expected {name} {bound} under them\n",
+            "{}bound not met: {runs} skipped a fault, expected {name} {bound} under all faults\n",
             self.prefix
         )
     }
@@ -454,8 +455,8 @@ fn hold_each(bounds: &Hold, results: &Results) -> Result<Verdicts> {
             continue;
         }
         let (held, line) = results.check(name, &median, bound)?;
-        if results.runs_without_faults > 0 {
-            verdicts.unmet += &results.without_faults(name, bound);
+        if results.runs_with_skipped_faults > 0 {
+            verdicts.unmet += &results.skipped_fault_line(name, bound);
         } else {
             verdicts.add(held, &line);
         }
@@ -491,8 +492,8 @@ pub fn hold_all(
         verdicts.others += &of_set.others;
     }
     for (name, bound) in bounds.iter().filter(|(_, bound)| bound.unit == Unit::Ratio) {
-        if let Some(results) = sets.iter().find(|results| results.runs_without_faults > 0) {
-            verdicts.unmet += &results.without_faults(name, bound);
+        if let Some(results) = sets.iter().find(|results| results.runs_with_skipped_faults > 0) {
+            verdicts.unmet += &results.skipped_fault_line(name, bound);
             continue;
         }
         let ratio = ratio(name);

@@ -8,12 +8,12 @@ use crate::program::{Ended, Profile, Run};
 use crate::shape::Shape;
 use crate::subject::{self, Subject};
 use crate::workspace::{Workspace, files};
-use crate::{kubernetes, links, measures, network, seed, show, study};
+use crate::{default_experiment, kubernetes, links, measures, network, seed, show, study};
 use anyhow::{Context, Result, anyhow, bail};
 use serde_json::{Map, Value};
 use simnet::WorldKind;
 use simnet::lab::NodeList;
-use simnet::lab::experiment::support::Plan;
+use simnet::lab::experiment::support::has_skipped_fault;
 use simnet::lab::experiment::{self, Claims};
 use simnet::lab::links::LinkCounts;
 use simnet::lab::result::outcome::{self, Outcome};
@@ -232,7 +232,7 @@ impl<'a> Request<'a> {
         if !self.args.changes_topology() {
             return Ok(None);
         }
-        let keys = self.experiment()?;
+        let mut keys = self.experiment()?;
         let flags = self.args.topology_flags();
 
         // An error of the run itself would name the temporary file, and no line of the user's.
@@ -254,6 +254,14 @@ impl<'a> Request<'a> {
             }
         }
 
+        if self.moves_default_experiment() {
+            default_experiment::remove_network(&mut keys);
+            let listed = list_nodes(self.subject.as_ref(), program, temporary_file(&keys)?.path())?;
+            // The run reports an invalid experiment.
+            if let Ok(NodeList { timeouts, .. }) = serde_json::from_slice(&listed.stdout) {
+                default_experiment::remove_timers(&mut keys, &timeouts.stated_timers, timeouts.needed_factor);
+            }
+        }
         temporary_file(&keys).map(Some)
     }
 
@@ -275,8 +283,8 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// Returns whether the run uses a lab's default experiment on a network for which its faults were not written.
-    fn moves_default_faults(&self) -> bool {
+    /// Returns whether the run uses a lab's default experiment on a network for which it was not written.
+    fn moves_default_experiment(&self) -> bool {
         self.args.changes_topology() && self.args.experiment.is_none() && self.file.is_some()
     }
 }
@@ -363,7 +371,7 @@ pub fn once(
         trace: Some(&trace),
         time_series,
         operations,
-        is_in_study: request.moves_default_faults(),
+        is_in_study: request.moves_default_experiment(),
         quiet: false,
     };
     let (status, mut line) = match run.of(workspace, subject, &program)? {
@@ -438,7 +446,7 @@ pub fn once(
         args.print(&format!("page: {}\n", workspace.shown(&file)));
     }
     if let Some(to) = &args.svg {
-        let title = file.as_deref().map(picture::title).transpose()?.flatten();
+        let title = experiment.map(picture::title).transpose()?.flatten();
         args.print(&picture::write_svg(&recorded()?, title.as_deref(), to, workspace)?);
     }
     if let Some(path) = &args.operations {
@@ -492,9 +500,7 @@ fn check_claims(
         bounds.retain(|name, _| measures::find(&all, "[hold]", name).is_ok());
     }
     let mut results = measures::Results::of_one_run(&all, &outcome.notes);
-    let plan = if bounds.is_empty() { None } else { Plan::of(&request.experiment()?) };
-    results.runs_without_faults =
-        usize::from(plan.is_some_and(|plan| plan.has_injected_nothing(&outcome.notes)));
+    results.runs_with_skipped_faults = usize::from(has_skipped_fault(&outcome.notes));
     measures::hold(&bounds, &results)
 }
 

@@ -104,6 +104,7 @@ pub fn report(worlds: &[String; 2], points: &Points<'_>) -> Result<measures::Ver
             "worlds": worlds,
             "seed": seed,
             "runs": runs,
+            "timeout_factor": points.study.timeout_factor(),
             "finished": both.map(Point::finished),
             "held": verdicts.held(),
             "measures": measures,
@@ -193,7 +194,9 @@ fn show_table_and_chart(
         runs => format!(", medians of {runs} runs with interquartile ranges"),
     };
     let [predicts, measures] = worlds;
-    let title = format!("{}, seed {seed}{runs}: {predicts} predicts, {measures} measures", subject.label());
+    let factor = points.study.timeout_factor_text();
+    let title =
+        format!("{}, seed {seed}{factor}{runs}: {predicts} predicts, {measures} measures", subject.label());
     let mut table =
         table::with_header(&["measure", &format!(">{predicts}"), &format!(">{measures}"), ">ratio"]);
     for row in rows {

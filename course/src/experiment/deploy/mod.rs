@@ -134,7 +134,13 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
                 list.nodes.len()
             ));
         }
-        let roles = roles_of(&experiment, &list.roles).map(|roles| roles.to_string());
+        // The nodes do not get the experiment, so they cannot scale their timers themselves.
+        let roles = if list.timeouts.factor > 1 {
+            Some(list.roles.clone())
+        } else {
+            roles_of(&experiment, &list.roles)
+        };
+        let roles = roles.map(|roles| roles.to_string());
         let cluster = Cluster { name, image: args.image.clone(), resources, list, roles };
         match args.to {
             Orchestrator::Compose => compose::compose(&cluster),

@@ -1,17 +1,19 @@
 //! Expands the `--sweep` values into all parameter combinations, and writes a validated experiment file for
 //! each.
 
-use super::placement;
 use super::table::Row;
+use super::timeouts::{self, CommonFactor};
+use super::{options, placement};
 use crate::experiment::nodes;
 use anyhow::{Result, bail};
-use course_run::evidence::Intended;
+use course_run::default_experiment;
+use course_run::evidence::{Intended, is_within};
 use course_run::run::{self, Request};
 use course_run::subject::Subject;
 use course_run::sweep::{self, Sweep, TRANSPORT, WORLD};
 use serde_json::{Map, Value};
 use simnet::WorldKind;
-use simnet::lab::experiment::support::Plan;
+use simnet::lab::experiment::timeouts::TIMEOUT_FACTOR;
 use simnet::lab::measure::Measure;
 use simnet::lab::{MEASURED, NodeList, measured_sync};
 use simnet::text::quoted;
@@ -41,8 +43,8 @@ pub struct Combination {
     pub experiment: PathBuf,
     /// The names of the nodes, or none if the lab's binary cannot list them.
     pub nodes: Vec<Name>,
-    /// The faults of its experiment, or `None` if that is invalid.
-    pub plan: Option<Plan>,
+    /// The timeout factor that it would get in a study of its own, or 1 if the user has chosen the timeouts.
+    pub needed_factor: u32,
 }
 
 /// The experiment of a combination, and what the lab's binary says about it.
@@ -63,8 +65,6 @@ pub fn all(
     folder: &Path,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Combination>> {
-    let Request { args, subject, file, .. } = request;
-    let subject = subject.as_ref();
     let mut base = base(request, sweeps, saved, notes)?;
     if measure.warmup.0 > 0 {
         sweep::set(&mut base, "measure.warmup", &measure.warmup.to_string(), true)?;
@@ -73,6 +73,35 @@ pub fn all(
         sweep::set(&mut base, QUANTILES, "true", false)?;
     }
 
+    let mut expanded = expand(request, program, &base, sweeps, folder)?;
+    let CommonFactor { needed, base } =
+        timeouts::common_factor(request, program, &base, sweeps, &expanded.combinations, saved)?;
+    if let Some(base) = base {
+        expanded = expand(request, program, &base, sweeps, folder)?;
+    }
+    for (combination, needed_factor) in expanded.combinations.iter_mut().zip(needed) {
+        combination.needed_factor = needed_factor;
+    }
+    notes.extend(expanded.notes);
+    Ok(expanded.combinations)
+}
+
+/// The combinations of one base experiment, and the notes on their networks.
+struct Expanded {
+    combinations: Vec<Combination>,
+    notes: Vec<String>,
+}
+
+/// Applies each combination of `sweeps` to `base`, and writes its experiment file into `folder`.
+fn expand(
+    request: &Request,
+    program: &Path,
+    base: &Experiment,
+    sweeps: &[Sweep],
+    folder: &Path,
+) -> Result<Expanded> {
+    let Request { args, subject, file, .. } = request;
+    let subject = subject.as_ref();
     let program = &|| subject.command(program);
     let mut combinations = Vec::new();
     let mut experiments = Vec::new();
@@ -86,10 +115,10 @@ pub fn all(
         // A whole table is set before any of its keys, which it would otherwise replace.
         keys.sort_by_key(|(key, _)| !sweeps.iter().any(|sweep| sweep.key.starts_with(&format!("{key}."))));
         let experiment = folder.join(format!("{}.json", combinations.len()));
-        let own = match validated(&base, &keys, program, &experiment)? {
+        let own = match validated(base, &keys, program, &experiment)? {
             Ok(validated) => validated,
             Err(error) => {
-                let roles = role_names(&base, program, &experiment)?;
+                let roles = role_names(base, program, &experiment)?;
                 bail!(sweep::explain_error(
                     &error,
                     file.as_deref(),
@@ -100,28 +129,38 @@ pub fn all(
         };
 
         let mut parameters = csv_parameters(subject, world.name(), transport.as_deref(), &own.experiment);
+        if value_of(TIMEOUT_FACTOR).is_none() {
+            // The factor 1 has no column, so a file may state it without starting a new study.
+            parameters.retain(|(key, value)| key != TIMEOUT_FACTOR || value != "1");
+        }
         name_links(&mut parameters, own.experiment.clone(), &keys)?;
         if !args.exec.is_empty() {
             parameters.push(("exec".to_owned(), args.exec.join("; ")));
         }
         let nodes = node_names(own.list.as_ref());
-        let plan = Plan::of(&own.experiment);
-        combinations.push(Combination { swept, parameters, world, transport, experiment, nodes, plan });
+        combinations.push(Combination {
+            swept,
+            parameters,
+            world,
+            transport,
+            experiment,
+            nodes,
+            needed_factor: 1,
+        });
         experiments.push(own);
     }
     check_evidence(request, &combinations, &experiments)?;
-    let effective_roles: Vec<Value> =
-        experiments.into_iter().map(|own| own.list.map(|list| list.roles).unwrap_or_default()).collect();
-    notes.extend(overridden_roles(sweeps, &effective_roles));
+    let lists: Vec<NodeList> = experiments.into_iter().filter_map(|own| own.list).collect();
+    check_swept_roles(sweeps, &lists)?;
 
     let mut unswept_nodes = Vec::new();
     if base.contains_key("placement")
-        && let Ok(unswept) = validated(&base, &[], program, &folder.join("base.json"))?
+        && let Ok(unswept) = validated(base, &[], program, &folder.join("base.json"))?
     {
         unswept_nodes = node_names(unswept.list.as_ref());
     }
-    notes.extend(placement::prepare(&combinations, &unswept_nodes, args.link.as_ref())?);
-    Ok(combinations)
+    let notes = placement::prepare(&combinations, &unswept_nodes, sweeps, args.link.as_ref())?;
+    Ok(Expanded { combinations, notes })
 }
 
 /// Fails if a combination would ignore a parameter in which it differs from another, or skip a fault despite bounds.
@@ -183,18 +222,25 @@ fn name_links(
     Ok(())
 }
 
-/// Returns a note for each swept role for which the lab's binary uses the same value in all combinations.
-/// `effective_roles` holds what it uses in each.
-fn overridden_roles(sweeps: &[Sweep], effective_roles: &[Value]) -> Vec<String> {
-    let mut notes = Vec::new();
-    for Sweep { key, values, .. } in sweeps {
+/// Fails if the experiment overrides a role that has several values. `lists` has the roles of each combination.
+fn check_swept_roles(sweeps: &[Sweep], lists: &[NodeList]) -> Result<()> {
+    for Sweep { key, .. } in sweeps.iter().filter(|sweep| sweep.values.len() > 1) {
         let Some(role) = key.strip_prefix("roles.") else { continue };
-        let Some(used) = effective_roles.first().and_then(|roles| roles.get(role)) else { continue };
-        if values.len() > 1 && effective_roles.iter().all(|roles| roles.get(role) == Some(used)) {
-            notes.push(format!("{key} has no effect, because the lab uses {used} for each of its values"));
+        if let Some(overriding) = lists.iter().find_map(|list| list.overridden_roles.get(role)) {
+            bail!(
+                "{key} cannot be swept, because roles.{overriding} takes precedence; next: remove that key"
+            );
+        }
+
+        let Some(used) = lists.first().and_then(|list| list.roles.get(role)) else { continue };
+        if lists.iter().all(|list| list.roles.get(role) == Some(used)) {
+            bail!(
+                "{key} cannot be swept, because the lab uses {used} for each of its values; next: remove any key of \
+                 the experiment that overrides it, or give it only one value"
+            );
         }
     }
-    notes
+    Ok(())
 }
 
 /// Returns the keys of `[roles]` that the lab's binary knows. The file at `path` is overwritten.
@@ -224,6 +270,9 @@ fn base(request: &Request, sweeps: &[Sweep], saved: &[Row], notes: &mut Vec<Stri
     let mut base = request.experiment()?;
     base.retain(|key, _| !["seed", "measure", "hold"].contains(&key.as_str()));
     let Some(file) = file else { return Ok(base) };
+    if args.experiment.is_none() {
+        adapt_default_network(&mut base, request, sweeps, saved);
+    }
 
     let varies_shape = match saved.first() {
         Some(row) if !args.topo.is_empty() => {
@@ -249,6 +298,21 @@ fn base(request: &Request, sweeps: &[Sweep], saved: &[Row], notes: &mut Vec<Stri
         ));
     }
     Ok(base)
+}
+
+/// Removes what does not fit the study's network from the lab's default experiment `base`. If the `saved` rows have
+/// that file's `[network]`, the table stays, so that the study can resume.
+fn adapt_default_network(base: &mut Experiment, request: &Request, sweeps: &[Sweep], saved: &[Row]) {
+    let sweeps_within = |table: &str| sweeps.iter().any(|sweep| is_within(&sweep.key, table));
+    let has_links = request.args.link.is_some() || sweeps_within("topology") || sweeps_within("placement");
+    if has_links || options::is_swept(sweeps, "network.delay") {
+        base.shift_remove(TIMEOUT_FACTOR);
+    }
+
+    let mut saved_keys = saved.first().into_iter().flat_map(|row| &row.parameters).map(|(key, _)| key);
+    if has_links && !saved_keys.any(|key| is_within(key, "network") && !options::is_swept(sweeps, key)) {
+        default_experiment::remove_network(base);
+    }
 }
 
 /// Applies `keys` to `base`, writes the result to `path`, and validates it with the lab's binary.

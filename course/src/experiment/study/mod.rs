@@ -19,6 +19,7 @@ pub mod single;
 pub(crate) mod style;
 mod table;
 mod timeline;
+mod timeouts;
 mod versions;
 
 pub use points::{Point, Points, Quartiles};
@@ -38,6 +39,7 @@ use saved::has_operations;
 use scripts::Scripts;
 use simnet::WorldKind;
 use simnet::lab::experiment::Claims;
+use simnet::lab::experiment::timeouts::TIMEOUT_FACTOR;
 use simnet::lab::measure::Measure;
 use simnet::text::warn;
 use std::collections::BTreeSet;
@@ -207,6 +209,22 @@ impl Study<'_> {
     /// Returns the seeds that each combination runs with.
     fn seeds(&self) -> impl Iterator<Item = u64> {
         (0..self.runs).map(|run| self.seed.wrapping_add(run.into()))
+    }
+
+    /// Returns the timeout factor of all runs, or `None` if it is swept.
+    pub fn timeout_factor(&self) -> Option<u32> {
+        if options::is_swept(&self.sweeps, TIMEOUT_FACTOR) {
+            return None;
+        }
+        Some(sweep::value(&self.combinations.first()?.parameters, TIMEOUT_FACTOR).parse().unwrap_or(1))
+    }
+
+    /// Returns the part of a heading that names a timeout factor above 1.
+    pub fn timeout_factor_text(&self) -> String {
+        match self.timeout_factor() {
+            Some(factor @ 2..) => format!(", timeout factor {factor}"),
+            _ => String::new(),
+        }
     }
 
     /// Returns a canonical key as the user wrote it.

@@ -8,7 +8,8 @@ use course_run::{links, measures, show};
 use serde_json::{Value, json};
 use simnet::delay::parse_us;
 use simnet::lab::result::is_partial;
-use simnet::lab::result::outcome::unfit_value_note;
+use simnet::lab::result::outcome::{self, unfit_value_note};
+use simnet::report::UNDECIDED;
 use std::collections::BTreeSet;
 
 /// The CSV column that holds a run's notes.
@@ -24,6 +25,9 @@ const DETAILS: [&str; 6] =
     [OUTPUT[0], OUTPUT[1], "; it printed ", "; this concerns ", ": no message arrived ", EXAMPLE];
 /// Begins the schedule of a fault, as in `faults[0] (at 5ms: crash a1)`.
 const SCHEDULE: &str = "(at ";
+/// The note on a run that has not finished.
+const UNFINISHED: &str = "the workload was not complete when the run ended, so its times count as `not reached`; next: \
+                          if the nodes only need more time, raise the experiment's `limit`";
 /// The number of nodes, or of different quantities, that a merged note names.
 const MAX_NAMED: usize = 3;
 
@@ -189,6 +193,9 @@ pub fn of(points: &Points<'_>) -> Vec<Note> {
                 point,
                 seed: row.seed,
             }));
+            if row.result == outcome::status(UNDECIDED) {
+                occurrences.push(Occurrence { text: UNFINISHED.to_owned(), point, seed: row.seed });
+            }
             for text in missing_counters(row, points.study.named_measures()) {
                 occurrences.push(Occurrence { text, point, seed: row.seed });
             }

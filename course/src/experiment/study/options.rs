@@ -1,6 +1,7 @@
 //! Combines a study's flags with the `[measure]` table of its experiment file, and checks the result.
 
 use anyhow::{Result, bail};
+use course_run::evidence::is_within;
 use course_run::run::Args;
 use course_run::shape;
 use course_run::sweep::{self, Sweep, TOPOLOGY, WORLD};
@@ -73,6 +74,11 @@ pub(super) fn requested_sweeps(args: &Args, claims: &Claims) -> Result<Vec<Sweep
         }
     }
     Ok(sweeps)
+}
+
+/// Returns whether one of `sweeps` sets `key`, or a table that contains it.
+pub(super) fn is_swept(sweeps: &[Sweep], key: &str) -> bool {
+    sweeps.iter().any(|sweep| is_within(key, &sweep.key))
 }
 
 /// Returns whether a sweep of the canonical `key` sets something that `--topo` replaces.

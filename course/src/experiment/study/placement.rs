@@ -1,21 +1,26 @@
 //! Applies an experiment's `[placement]` to the clusters of a sweep, which may differ in size.
 
 use super::combinations::Combination;
-use anyhow::Result;
-use course_run::link_defaults::{LinkDefaults, override_warning};
+use anyhow::{Result, bail};
+use course_run::link_defaults::{LinkDefaults, Override, find_override};
+use course_run::sweep::Sweep;
 use serde::Deserialize;
 use serde_json::Value;
 use simnet::lab::{experiment, links};
-use simnet::topology::{Graph, Order, Placed, Placement, Topology};
+use simnet::topology::{Graph, LinkEntry, Order, Placed, Placement, Topology};
 use simnet::trace::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 /// Prepares the experiment file of each combination, and returns a note for each way in which the network
 /// makes the results misleading. `other_nodes` are those of the experiment before any key is swept.
+///
+/// # Errors
+/// Fails if one of `sweeps` has several values, and the experiment overrides its key.
 pub fn prepare(
     combinations: &[Combination],
     other_nodes: &[Name],
+    sweeps: &[Sweep],
     link: Option<&LinkDefaults>,
 ) -> Result<Vec<String>> {
     let known: BTreeSet<&Name> =
@@ -38,11 +43,16 @@ pub fn prepare(
         if !combination.world.has_links() {
             continue;
         }
-        if let Some(warning) = ineffective_sweep(combination, &settings) {
+        for Sweep { key, values, .. } in sweeps {
+            let Some(Override { is_total, warning }) =
+                override_of(key, combination, &settings, &entries, &placed)
+            else {
+                continue;
+            };
+            if is_total && values.len() > 1 {
+                bail!("{key} cannot be swept: {warning}");
+            }
             warnings.insert(warning);
-        }
-        for setting in combination.swept.iter().filter_map(|(key, _)| key.strip_prefix("topology.")) {
-            warnings.extend(override_warning(setting, &entries, placed.graph()));
         }
         if let Some(link) = link {
             warnings.extend(link.warnings(&entries, placed.graph()));
@@ -77,17 +87,31 @@ fn unpin_absent_nodes(file: &mut Value, nodes: &[Name], known: &[Name]) {
     }
 }
 
-/// Returns a warning if a key is swept that applies only to unpinned nodes, and there are none.
-fn ineffective_sweep(combination: &Combination, placement: &Placement) -> Option<String> {
-    let keys = ["placement.first", "placement.order", "placement.per_host"];
-    let (key, _) = combination.swept.iter().find(|(key, _)| keys.contains(&key.as_str()))?;
+/// Returns how the `entries` of single links or the pins of `placement` override the swept `key`, if they do.
+fn override_of(
+    key: &str,
+    combination: &Combination,
+    placement: &Placement,
+    entries: &[LinkEntry],
+    placed: &Placed,
+) -> Option<Override> {
+    if let Some(setting) = key.strip_prefix("topology.") {
+        return find_override(setting, entries, placed.graph());
+    }
+
+    // These keys apply only to unpinned nodes.
+    if !["placement.first", "placement.order", "placement.per_host"].contains(&key) {
+        return None;
+    }
     for node in &combination.nodes {
         let mut pins = placement.hosts.values().flatten();
-        if !pins.any(|pattern| names_any(pattern, std::slice::from_ref(node))) {
+        if !pins.any(|pattern| links::pins(pattern, node)) {
             return None;
         }
     }
-    Some(format!("{key} has no effect while every node is pinned; next: remove nodes from placement.hosts"))
+    let warning =
+        format!("{key} has no effect while every node is pinned; next: remove nodes from placement.hosts");
+    Some(Override { is_total: true, warning })
 }
 
 /// Returns whether all hosts are interchangeable, because they have equal links to a single switch.

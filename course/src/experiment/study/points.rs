@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use course_run::measures::{self, Measured, Results, UNREACHED, rank};
 use course_run::{show, sweep};
 use serde_json::{Map, Value, json};
-use simnet::lab::experiment::support::Plan;
+use simnet::lab::experiment::support::has_skipped_fault;
 use simnet::lab::measure::Unit;
 use simnet::lab::quotient;
 use simnet::lab::result::rounded_decimal;
@@ -18,6 +18,8 @@ use std::collections::BTreeMap;
 
 /// The name under which the values of `measure.expected` are shown.
 pub const EXPECTED: &str = "expected";
+/// The measure that counts the failed operations.
+const FAILED: &str = "failed";
 /// The width that a table needs around each cell.
 const CELL_PADDING: usize = 2;
 /// The width that a table gives to its measures, even if many swept keys then make it wider than the terminal.
@@ -42,8 +44,6 @@ pub struct Point<'a> {
     units: Vec<(&'a str, Unit)>,
     /// The entry of `measure.expected` for one of the swept values, in the unit of the experiment's main measure.
     expected: Option<Measured>,
-    /// The faults of its experiment.
-    plan: Option<&'a Plan>,
 }
 
 /// The quartiles of one measure over several runs.
@@ -163,11 +163,8 @@ impl Point<'_> {
         }
         let notes: Vec<Vec<String>> =
             self.rows.iter().map(|row| notes::of_row(row).map(String::from).collect()).collect();
-        let runs_without_faults = match self.plan {
-            Some(plan) => notes.iter().filter(|of_run| plan.has_injected_nothing(of_run)).count(),
-            None => 0,
-        };
-        Results { prefix, medians: self.medians(), by_run, notes, runs_without_faults }
+        let runs_with_skipped_faults = notes.iter().filter(|of_run| has_skipped_fault(of_run)).count();
+        Results { prefix, medians: self.medians(), by_run, notes, runs_with_skipped_faults }
     }
 
     /// Returns this combination's entry in the JSON report.
@@ -239,13 +236,7 @@ impl<'a> Points<'a> {
         for combination in &study.combinations {
             let positions = study.seeds().filter_map(|seed| index.position(&combination.parameters, seed));
             let own_rows = positions.map(|position| &rows[position]).collect();
-            all.push(Point {
-                swept: &combination.swept,
-                rows: own_rows,
-                units: Vec::new(),
-                expected: None,
-                plan: combination.plan.as_ref(),
-            });
+            all.push(Point { swept: &combination.swept, rows: own_rows, units: Vec::new(), expected: None });
         }
 
         let units = units(all.iter().flat_map(|point| point.rows.iter().copied()));
@@ -384,21 +375,23 @@ impl<'a> Points<'a> {
 
         if args.json {
             let points: Vec<Value> = self.all.iter().map(Point::json).collect();
-            let report = json!({"lab": subject.name(), "seed": seed, "held": verdicts.held(), "points": points, "notes": notes::json(&notes)});
+            let report = json!({"lab": subject.name(), "seed": seed, "timeout_factor": self.study.timeout_factor(), "held": verdicts.held(), "points": points, "notes": notes::json(&notes)});
             show::out(&format!("{report}\n"));
             eprint!("{bounds_report}");
         } else {
             let spread = if *runs == 1 { "" } else { ": medians with interquartile ranges" };
             let table = self.format_tables(&shown);
             show::out(&format!(
-                "\n{}, seeds from {seed}{spread}\n\n{table}\n{bounds_report}",
-                subject.label()
+                "\n{}, seeds from {seed}{}{spread}\n\n{table}\n{bounds_report}",
+                subject.label(),
+                self.study.timeout_factor_text()
             ));
         }
         Ok(verdicts)
     }
 
-    /// Returns the columns of the table: the selected measures, the others in `measure.only`, and the prediction.
+    /// Returns the columns of the table: the selected measures, the others in `measure.only`, the prediction, and
+    /// the failed operations if there are any, because no latency includes them.
     fn shown_measures(&self) -> Result<Vec<String>> {
         let selected = self.selected()?;
         let predicted = self.predicted(&selected).unwrap_or_else(|error| {
@@ -418,6 +411,11 @@ impl<'a> Points<'a> {
             Some(name) if name == EXPECTED => shown.insert(1, name),
             Some(name) if !self.study.measure.only.contains(&name) => shown.push(name),
             _ => {}
+        }
+        let has_failures =
+            self.all.iter().flat_map(|point| &point.rows).any(|row| row.measure(FAILED) > Some(0));
+        if has_failures && !shown.iter().any(|name| name == FAILED) {
+            shown.push(FAILED.to_owned());
         }
         Ok(shown)
     }
@@ -494,13 +492,8 @@ mod tests {
     #[test]
     fn unfinished_run_counts_as_slowest() {
         let medians = |rows: &[Row]| {
-            let point = Point {
-                swept: &[],
-                rows: rows.iter().collect(),
-                units: units(rows.iter()),
-                expected: None,
-                plan: None,
-            };
+            let point =
+                Point { swept: &[], rows: rows.iter().collect(), units: units(rows.iter()), expected: None };
             point.medians().into_iter().map(|measured| measured.number).collect::<Vec<_>>()
         };
         let unfinished = "undecided within its bound";

@@ -36,7 +36,25 @@ impl Study<'_> {
             restore_parameters(row, &values);
             self.check_parameters(row, values.keys().copied(), path)?;
         }
+        self.check_added_values(rows, path)?;
         versions::check(self, rows, path)
+    }
+
+    /// Fails if a combination that has none of the saved `rows` needs a larger timeout factor than they have.
+    fn check_added_values(&self, rows: &[Row], path: &Path) -> Result<()> {
+        let Some(factor) = self.timeout_factor() else { return Ok(()) };
+        let saved: BTreeSet<BTreeSet<_>> = rows.iter().map(|row| row.parameters.iter().collect()).collect();
+        for Combination { swept, parameters, needed_factor, .. } in &self.combinations {
+            if *needed_factor > factor && !saved.contains(&parameters.iter().collect()) {
+                bail!(
+                    "{} needs the timeout factor {needed_factor}, but the runs in {} have {factor}; next: pass a new \
+                     file to --csv, so that all runs have the same timeouts",
+                    self.assignments(swept),
+                    self.workspace.shown(path)
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Checks that `row`, which was read from `path`, differs from this study only in the values of swept keys.

@@ -11,25 +11,27 @@ mod middleware;
 mod other_layouts;
 mod python;
 mod ring;
-mod round_trip;
 mod selection;
 mod shape;
 mod sites;
 
 use crate::experiment::nodes;
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use course_run::evidence::is_within;
 use course_run::network::{self, Place, places};
 use course_run::run::MAX_REAL_NODES;
 use course_run::subject::Subject;
 use course_run::workspace::{Workspace, files};
-use course_run::{lab, seed, show};
+use course_run::{default_experiment, lab, seed, show};
 use middleware::Middleware;
+use serde_json::Map;
 use shape::Shape;
 use simnet::WorldKind;
 use simnet::delay::parse_us;
+use simnet::lab::experiment::timeouts::Timeouts;
 use simnet::lab::{NodeList, experiment};
 use simnet::text::warn;
-use simnet::topology::{Graph, Link, Placement, Topology};
+use simnet::topology::{Graph, Link, Placement, RoundTrip, Topology};
 use simnet::trace::Name;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -65,7 +67,7 @@ pub struct Args {
     #[arg(long, value_name = "RATE")]
     rate: Option<String>,
     /// Copy everything except the topology from this experiment [default: the lab's experiments/default.toml, or its
-    /// real.toml if that is too large for Mininet, without the faults]
+    /// real.toml if that is too large for Mininet, without the faults and the network]
     #[arg(long, value_name = "FILE", requires = "lab")]
     experiment: Option<PathBuf>,
     /// Override a role of the experiment, such as --role acceptors=5
@@ -126,12 +128,9 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let lab = args.lab.as_deref().map(|name| lab::find(workspace, name)).transpose()?;
     let given = lab.as_ref().and_then(|lab| base_experiment(args, workspace, lab));
     let mut experiment: Table = given.as_deref().map(experiment::read).transpose()?.unwrap_or_default();
-    // The default faults are timed for another network, and the title describes them.
+    // The default faults are timed for another network.
     let omits_faults = args.experiment.is_none() && experiment.remove("faults").is_some();
-    if omits_faults {
-        experiment.remove("title");
-    }
-    remove_replaced_conditions(args, &mut experiment);
+    remove_replaced_conditions(args, &mut experiment)?;
     // Labs that read real clocks have no simulation, and choose their own time limit.
     let has_simulation = lab.as_ref().is_none_or(|lab| lab.sheet.worlds.contains(&WorldKind::Sim));
     if args.has_sites() && has_simulation {
@@ -173,6 +172,16 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
             experiment.insert("placement".into(), pinned(&places).into());
         }
     }
+    let mut timeouts = None;
+    if let Some(lab) = &lab {
+        // The timeouts depend on the placement, which is complete only now.
+        remove_default_timers(
+            args,
+            &list_nodes(args, workspace, lab, &mut experiment)?.timeouts,
+            &mut experiment,
+        )?;
+        timeouts = Some(list_nodes(args, workspace, lab, &mut experiment)?.timeouts);
+    }
     let omitted_claims = claims::remove_stale(&mut experiment, old_topology, &placed);
     write_experiment(&file, &experiment)?;
     let json = graph.to_mininet_json();
@@ -209,8 +218,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         // Publishers and subscribers run lab 01's middleware.
         None => "01".to_owned(),
     };
-    if args.import.is_some() {
-        show::out(&round_trip::note(graph, &json)?);
+    if args.import.is_some() || timeouts.as_ref().is_some_and(|timeouts| timeouts.needed_factor > 1) {
+        show::out(&round_trip_note(graph, timeouts.as_ref()));
     }
     show::out(&summary(
         graph,
@@ -247,20 +256,62 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(0)
 }
 
-/// Removes the keys of `[network]` that the topology replaces, so that no run warns of them.
-fn remove_replaced_conditions(args: &Args, experiment: &mut Table) {
+/// Removes the network of a lab's default experiment. Of a named one, removes only the delay, which the links replace.
+fn remove_replaced_conditions(args: &Args, experiment: &mut Table) -> Result<()> {
+    if args.experiment.is_none() {
+        return edit_as_json(experiment, default_experiment::remove_network);
+    }
     for name in ["network", "weather"] {
         let Some(Value::Table(conditions)) = experiment.get_mut(name) else { continue };
         conditions.remove("delay");
-        // A lab's default has `fifo` in place of TCP, which a run on a topology has in every world.
-        if args.experiment.is_none() {
-            conditions.remove("fifo");
-        }
-        // An imported network has only the loss that its file states.
-        if conditions.is_empty() || (args.import.is_some() && args.experiment.is_none()) {
+        if conditions.is_empty() {
             experiment.remove(name);
         }
     }
+    Ok(())
+}
+
+/// Removes the timers of a lab's default experiment if its new network needs longer ones, unless `--role` sets a timer.
+fn remove_default_timers(args: &Args, timeouts: &Timeouts, experiment: &mut Table) -> Result<()> {
+    let is_flag =
+        |timer: &String| args.roles.iter().any(|(name, _)| is_within(timer, &format!("roles.{name}")));
+    if args.experiment.is_some() || timeouts.stated_timers.iter().any(is_flag) {
+        return Ok(());
+    }
+    edit_as_json(experiment, |keys| {
+        default_experiment::remove_timers(keys, &timeouts.stated_timers, timeouts.needed_factor)
+    })
+}
+
+fn edit_as_json(
+    experiment: &mut Table,
+    edit: impl FnOnce(&mut Map<String, serde_json::Value>),
+) -> Result<()> {
+    let mut keys = experiment.clone().try_into()?;
+    edit(&mut keys);
+    *experiment = Table::try_from(keys)?;
+    Ok(())
+}
+
+/// Describes the longest round trip of a network, and the `timeouts` of the lab that runs on it, if there is one.
+fn round_trip_note(graph: &Graph, timeouts: Option<&Timeouts>) -> String {
+    let Some(RoundTrip { hosts: [from, to], time, .. }) =
+        graph.longest_round_trip(&(0..graph.hosts.len()).collect())
+    else {
+        return String::new();
+    };
+    let mut text = format!("the longest round trip takes {time}, between {from} and {to}\n");
+    match timeouts {
+        Some(Timeouts { factor: factor @ 2.., .. }) => text += &format!("  the timeout factor is {factor}\n"),
+        Some(Timeouts { needed_factor: 2.., stated_timers, .. }) if !stated_timers.is_empty() => {
+            text += &format!(
+                "  the timeout factor is 1, because the experiment sets {}\n",
+                stated_timers.join(", ")
+            );
+        }
+        _ => {}
+    }
+    text
 }
 
 /// Divides the nodes into the clients and the others. Without a lab's `list`, none of `names` is a client.

@@ -1,6 +1,6 @@
 //! Assigns the nodes of a cluster to the hosts of a topology.
 
-use super::{CUT, Graph, Link, LinkCounters, Routed, Streamed, Topology};
+use super::{CUT, Graph, Link, LinkCounters, RoundTrip, Routed, Streamed, Topology};
 use crate::judge::monitor::{Judgement, Violation};
 use crate::judge::tally::Tally;
 use crate::network::hub::Hub;
@@ -171,6 +171,11 @@ impl Placed {
     /// Iterates over `(node name, host name)` pairs, in order of node id.
     pub fn nodes(&self) -> impl Iterator<Item = (&Name, &Name)> {
         self.names.iter().zip(self.host_of.iter().map(|host| &self.graph.hosts[*host]))
+    }
+
+    /// Returns the [longest round trip](Graph::longest_round_trip) between two nodes.
+    pub fn longest_round_trip(&self) -> Option<RoundTrip> {
+        self.graph.longest_round_trip(&self.host_of.iter().copied().collect())
     }
 
     /// Checks that the scheduled link outages (`topology.cuts`) affected a simulated run that ended at `now`.

@@ -201,6 +201,7 @@ impl Runner<'_> {
 
         let mut base_report = result.report(self.shell.lab, self.conditions.transport, &replayed, waits);
         base_report.more.insert("host".to_string(), serde_json::json!(host_load));
+        base_report.more.extend(self.conditions.timeouts_for_report());
         base_report.more.insert("notes".to_string(), serde_json::json!(notes.all));
         base_report.idle_faults = notes.idle_faults;
         let roster = self.setup.roster();

@@ -2,10 +2,12 @@
 //! or by `run`.
 
 use super::duration_flag::{whole_millis, whole_seconds};
-use super::shell::Shell;
+use super::shell::{Protocol, Shell};
 use super::startup::Startup;
 use crate::lab::execution::erased_setup::{ErasedSetup, erased};
-use crate::lab::experiment;
+use crate::lab::execution::scaling::{Scaled, scale};
+use crate::lab::experiment::ignored_keys::Keys;
+use crate::lab::experiment::{self, shown};
 use crate::lab::protocol::setup::Setup;
 use crate::local::process::child::{Ended, is_watched};
 use crate::local::process::node::{NodeError, Options, cluster_id};
@@ -109,12 +111,7 @@ pub(crate) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
         peers.add(name, Host { name: listen.ip().to_string(), port: listen.port() });
     }
 
-    // Validate the whole experiment file, although only its `[roles]` table is used.
-    experiment::shared(arguments.experiment.as_deref())?;
-    let setup = (protocol.read)(arguments.experiment.as_deref())?;
-    let setup = setup.with_changes(arguments.roles.as_deref())?.sized(&|kind| peers.count(kind));
-    setup.check().map_err(anyhow::Error::msg)?;
-
+    let setup = manual_setup(protocol, arguments, &peers)?;
     let cluster = setup.roster();
     let names: Vec<&str> = cluster.names.iter().map(|name| &**name).collect();
     let hosts = peers.by_id(&names).map_err(anyhow::Error::msg)?;
@@ -128,6 +125,33 @@ pub(crate) fn node(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitC
     let port_flag = if arguments.listen.is_some() { "--listen" } else { "--peers" };
     serve((shell.lab, protocol.name, protocol.transport), &*setup, me, (listen, &hosts), &arguments.node_args)
         .map_err(|error| with_port_advice(error, port_flag))
+}
+
+/// Returns the roles of a manually started node. Its timers are those that `run` would use with the same experiment.
+fn manual_setup(
+    protocol: &Protocol,
+    arguments: &Arguments,
+    peers: &PeerList,
+) -> anyhow::Result<Box<dyn ErasedSetup>> {
+    let path = arguments.experiment.as_deref();
+    let file = experiment::shared(path)?;
+    let setup =
+        (protocol.read)(path)?.with_changes(arguments.roles.as_deref())?.sized(&|kind| peers.count(kind));
+    setup.check().map_err(anyhow::Error::msg)?;
+
+    let mut keys = Keys::read(path)?;
+    if let Some(changes) = &arguments.roles {
+        keys.add_roles(changes)?;
+    }
+    let round_trip = protocol
+        .longest_round_trip(file, &*setup)
+        .map_err(anyhow::Error::msg)
+        .with_context(|| shown(path))?;
+    let Scaled { setup, note, .. } = scale(setup, &keys, round_trip).with_context(|| shown(path))?;
+    if let Some(note) = note {
+        warn(format_args!("warning: {note}"));
+    }
+    Ok(setup)
 }
 
 /// Runs node `me` of `setup` until it exits. The node listens on `listen`, and `hosts` gives the address of

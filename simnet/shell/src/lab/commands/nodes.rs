@@ -2,11 +2,15 @@
 //! scripts use the list to start nodes in containers or on hosts.
 
 use super::shell::{Shell, protocol_of};
+use crate::lab::execution::scaling::{Scaled, scale};
+use crate::lab::experiment::ignored_keys::Keys;
 use crate::lab::experiment::node_list::{NodeInfo, NodeList};
 use crate::lab::experiment::{self, shown};
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
 use simnet_core::NodeId;
+use simnet_core::delay::Micros;
 use simnet_core::report::print_line;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -27,10 +31,18 @@ pub(crate) struct Arguments {
 pub(crate) fn nodes(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let path = arguments.experiment.as_deref();
     let protocol = protocol_of(shell, arguments.protocol.as_deref(), path)?;
-    // Validate the whole experiment file, although only its `[roles]` table is used.
-    experiment::shared(path)?;
+    let file = experiment::shared(path)?;
     let setup = (protocol.read)(path)?;
     setup.check().map_err(|error| anyhow!("{}: {error}", shown(path)))?;
+    // An invalid placement is no error here, because a study needs the nodes to remove the pins of absent ones.
+    let round_trip = protocol.longest_round_trip(file, &*setup).unwrap_or(Micros(0));
+    let Scaled { setup, timeouts, .. } =
+        scale(setup, &Keys::read(path)?, round_trip).with_context(|| shown(path))?;
+
+    let mut overridden_roles = BTreeMap::new();
+    if let Some((overriding, overridden)) = setup.overridden_keys() {
+        overridden_roles.extend(overridden.iter().map(|key| (key.to_string(), overriding.to_string())));
+    }
 
     let clients = setup.clients();
     let disks = setup.bounds().may_crash;
@@ -47,6 +59,8 @@ pub(crate) fn nodes(shell: &Shell, arguments: &Arguments) -> anyhow::Result<Exit
         transport: protocol.transport.to_string(),
         nodes,
         roles: setup.json()?,
+        overridden_roles,
+        timeouts,
     };
 
     let text =

@@ -7,11 +7,12 @@ use crate::lab::commands::run_report;
 use crate::lab::commands::shell::protocol_of;
 use crate::lab::execution::conditions::Conditions;
 use crate::lab::execution::erased_setup::{ErasedSetup, RunSummary};
+use crate::lab::execution::scaling::{Scaled, scale};
 use crate::lab::execution::tool::{exit_when_tool_dies, is_run_by_tool};
 use crate::lab::execution::worlds::{check_exec, in_real_world};
 use crate::lab::execution::{faults, long_run};
 use crate::lab::experiment::ignored_keys::Keys;
-use crate::lab::experiment::{self, DEFAULT_SEED, links, read, shown};
+use crate::lab::experiment::{self, DEFAULT_SEED, links, read, shown, timeouts};
 use crate::lab::operations::NodeLocations;
 use crate::lab::protocol::test_case::longest_delay;
 use crate::local::run::kubernetes::{Kubernetes, Settings, Target};
@@ -22,7 +23,6 @@ use simnet_core::campaign::Trial;
 use simnet_core::delay::Delay;
 use simnet_core::report::{RunReport, real_us_since, wall_clock};
 use simnet_core::text::warn;
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -44,12 +44,17 @@ pub(crate) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     exit_when_tool_dies();
 
     let mut file = experiment::shared(path)?;
-    let setup = &*(protocol.read)(path)?;
+    let keys = Keys::read(path)?;
+    let setup = (protocol.read)(path)?;
     let seed = arguments.seed.or(file.seed).unwrap_or(DEFAULT_SEED);
     let topology = file.topology.take();
     let mentions_multicast = topology.as_ref().is_some_and(|topology| topology.multicast.is_some());
     let placement = file.placement.take();
-    let experiment = file.experiment((protocol.default_network)());
+    let default_network = (protocol.default_network)();
+    let mut experiment = file.experiment(default_network);
+    if !keys.has("network.fifo") {
+        experiment.network.fifo = default_network.fifo;
+    }
 
     let invalid = |error| anyhow!("{}: {error}", shown(path));
     setup.check().map_err(invalid)?;
@@ -60,6 +65,10 @@ pub(crate) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     faults::check_targets(&experiment.faults, &roster, setup.has_leader()).map_err(invalid)?;
     let placed = experiment::place(topology, placement.clone(), &roster.names, seed).map_err(invalid)?;
 
+    let round_trip = timeouts::longest_round_trip(placed.as_ref(), experiment.network.delay);
+    let Scaled { setup, timeouts, note } = scale(setup, &keys, round_trip).with_context(|| shown(path))?;
+    let setup = &*setup;
+
     let storm = experiment.storm();
     let locations = NodeLocations::new(&roster.names, placed.as_ref());
     let has_links = arguments.on.has_links();
@@ -68,7 +77,8 @@ pub(crate) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     // no maximum message delay.
     let longest = if placed.is_some() && has_links { None } else { longest_delay(&storm) };
     let transport = arguments.transport.unwrap_or(protocol.transport);
-    let mut known_notes = notes_on_keys(path, &arguments.on, setup)?;
+    let mut known_notes = notes_on_keys(&keys, &arguments.on, setup);
+    known_notes.extend(note);
     if let Some(placed) = &placed
         && has_links
     {
@@ -82,11 +92,12 @@ pub(crate) fn run(shell: &Shell, arguments: &Arguments) -> anyhow::Result<ExitCo
     }
     let claims = path.map(read::<experiment::Claims>).transpose()?;
     let measure = claims.unwrap_or_default().measure;
-    let limit = experiment.limit.into();
+    let limit = timeouts.scaled.get("limit").copied().unwrap_or(experiment.limit).into();
     let with_series = arguments.time_series;
     let conditions = Conditions {
         storm,
         limit,
+        timeouts,
         transport,
         placed,
         locations,
@@ -133,19 +144,14 @@ fn kubernetes(shell: &Shell, arguments: &Arguments, limit: Duration) -> anyhow::
     Kubernetes::new(settings).context("cannot install signal handlers")
 }
 
-/// Returns the notes on the keys of the experiment at `path` that have no effect in `world` or with `setup`.
-fn notes_on_keys(
-    path: Option<&Path>,
-    world: &WorldKind,
-    setup: &dyn ErasedSetup,
-) -> anyhow::Result<Vec<String>> {
-    let keys = Keys::read(path)?;
+/// Returns the notes on the `keys` that have no effect in `world` or with `setup`.
+fn notes_on_keys(keys: &Keys, world: &WorldKind, setup: &dyn ErasedSetup) -> Vec<String> {
     let mut notes = keys.ignored_in(world);
     if let Some((overriding, overridden)) = setup.overridden_keys() {
         let overridden: Vec<String> = overridden.iter().map(|key| format!("roles.{key}")).collect();
         notes.extend(keys.note(&overridden, &format!("roles.{overriding} takes precedence")));
     }
-    Ok(notes)
+    notes
 }
 
 fn simulated(
@@ -184,6 +190,7 @@ fn simulated(
     let report = RunReport { outcome, done, real_us, trace, ..sim.results().report(shell.lab, waits) };
     let mut report = times.in_report(report);
     links::report_counts(&link_counts, &mut report.more);
+    report.more.extend(conditions.timeouts_for_report());
     report.more.insert("notes".to_string(), notes.all.into());
     Ok(ExitCode::from(run_report::print_report(shell, arguments, &report, recorded.as_ref())))
 }

@@ -1,16 +1,18 @@
 //! A lab's name and protocols, on which every shared command works.
 
 use crate::lab::execution::erased_setup::{ErasedSetup, erased};
-use crate::lab::experiment::{self, read, shown};
+use crate::lab::experiment::{self, DEFAULT_SEED, File, read, shown, timeouts};
 use crate::lab::protocol::setup::Setup;
 use crate::lab::protocol::test_case::TestCase;
 use crate::local::wire::transport::TransportKind;
 use anyhow::{Context, bail};
 use clap::Subcommand;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use simnet_core::adversary::AnyTarget;
 use simnet_core::campaign::Trial;
+use simnet_core::delay::Micros;
 use simnet_core::random::{Purpose, Random};
 use simnet_core::sim::Run;
 use simnet_core::swarm::NetworkConditions;
@@ -40,6 +42,23 @@ pub(crate) struct Protocol {
     pub storm: fn(&Trial) -> Box<dyn Run>,
     /// The clusters of the adversarial search, if the lab offers it.
     pub searched: Option<Clusters>,
+}
+
+impl Protocol {
+    /// Returns the longest round trip between the nodes of `setup` in the experiment `file`.
+    ///
+    /// # Errors
+    /// Fails if the topology or the placement is invalid.
+    pub fn longest_round_trip(
+        &self,
+        file: File<IgnoredAny>,
+        setup: &dyn ErasedSetup,
+    ) -> Result<Micros, String> {
+        // The seed decides which node runs on a host, but not which hosts have nodes.
+        let placed = experiment::place(file.topology, file.placement, &setup.roster().names, DEFAULT_SEED)?;
+        let network = file.network.unwrap_or_else(self.default_network);
+        Ok(timeouts::longest_round_trip(placed.as_ref(), network.delay))
+    }
 }
 
 /// An empty set of subcommands, for labs that have only the shared ones.

@@ -2,9 +2,12 @@
 
 use crate::lab::execution::faults;
 use crate::lab::experiment::measure::Measure;
+use crate::lab::experiment::timeouts::{TIMEOUT_FACTOR, Timeouts};
 use crate::lab::operations::{NodeLocations, Recording, Reporting, Times};
+use crate::lab::protocol::setup::facts;
 use crate::local::run::targets::{Planned, expand};
 use crate::local::wire::transport::TransportKind;
+use serde_json::{Map, Value, json};
 use simnet_core::swarm::Storm;
 use simnet_core::topology::Placed;
 use std::time::Duration;
@@ -14,6 +17,7 @@ pub(crate) struct Conditions {
     pub storm: Storm,
     /// The time limit of the run.
     pub limit: Duration,
+    pub timeouts: Timeouts,
     pub transport: TransportKind,
     pub placed: Option<Placed>,
     pub locations: NodeLocations,
@@ -35,6 +39,12 @@ impl Conditions {
     /// Returns `storm` with `faults` as its plan.
     pub fn storm_with(&self, faults: &[Planned]) -> Storm {
         Storm { plan: faults::plan_of(faults), ..self.storm.clone() }
+    }
+
+    /// Returns the entries of the run's report that describe its timeouts.
+    pub fn timeouts_for_report(&self) -> Map<String, Value> {
+        let Timeouts { factor, scaled, .. } = &self.timeouts;
+        facts([(TIMEOUT_FACTOR, json!(factor)), ("scaled_keys", json!(scaled))])
     }
 
     pub fn times(&self, recording: &Recording) -> Times {

@@ -32,6 +32,7 @@ use serde_json::{Map, Value};
 use simnet_core::campaign::Trial;
 use simnet_core::checked::AnyQuestion;
 use simnet_core::cluster::Roster;
+use simnet_core::delay::Micros;
 use simnet_core::monitor::Judgement;
 use simnet_core::sim::{Run, TimedOutput};
 use simnet_core::topology::Placed;
@@ -64,6 +65,12 @@ pub(crate) trait ErasedSetup: Sync {
     fn check_simulated(&self) -> Result<(), String>;
     fn multicasts(&self) -> bool;
     fn overridden_keys(&self) -> Option<(&'static str, &'static [&'static str])>;
+    /// Returns [`Setup::ROUND_TRIP`].
+    fn round_trip(&self) -> Duration;
+    fn timers(&self) -> Vec<(&'static str, Micros)>;
+    /// Returns a copy of the setup whose timers are `factor` times as long.
+    fn with_timers_scaled(&self, factor: u32) -> Box<dyn ErasedSetup>;
+    fn defaults_with_scaled_timers(&self) -> Vec<(&'static str, Micros)>;
     /// Returns whether the protocol defines [`Setup::LEADS`].
     fn has_leader(&self) -> bool;
     fn clients(&self) -> Vec<NodeId>;
@@ -126,6 +133,7 @@ impl<S: Setup> Typed<S> {
     fn sources(&self) -> Sources<S::Node> {
         Sources {
             logger: self.0.operation_logger(),
+            is_failure: S::is_failure,
             latencies: S::LATENCIES,
             leads: S::LEADS,
             group: S::leader_group,
@@ -162,6 +170,26 @@ impl<S: Setup> ErasedSetup for Typed<S> {
 
     fn overridden_keys(&self) -> Option<(&'static str, &'static [&'static str])> {
         self.0.overridden_keys()
+    }
+
+    fn round_trip(&self) -> Duration {
+        S::ROUND_TRIP
+    }
+
+    fn timers(&self) -> Vec<(&'static str, Micros)> {
+        self.0.clone().timers().into_iter().map(|(key, timer)| (key, *timer)).collect()
+    }
+
+    fn with_timers_scaled(&self, factor: u32) -> Box<dyn ErasedSetup> {
+        let mut setup = self.0.clone();
+        for (_, timer) in setup.timers() {
+            timer.0 = timer.0.saturating_mul(factor.into());
+        }
+        erased(setup)
+    }
+
+    fn defaults_with_scaled_timers(&self) -> Vec<(&'static str, Micros)> {
+        self.0.defaults_with_scaled_timers()
     }
 
     fn has_leader(&self) -> bool {

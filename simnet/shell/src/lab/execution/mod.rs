@@ -8,6 +8,7 @@ pub(crate) mod faults;
 mod labels;
 pub(crate) mod long_run;
 pub(crate) mod own_path;
+pub(crate) mod scaling;
 pub(crate) mod tool;
 pub(crate) mod untraced;
 pub(crate) mod worlds;

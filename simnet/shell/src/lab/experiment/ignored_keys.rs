@@ -60,16 +60,28 @@ impl Keys {
         Some(format!("ignoring {listed}, because {reason}"))
     }
 
-    /// Returns whether the file sets `key`, which is a top-level key or `TABLE.KEY`.
-    fn has(&self, key: &str) -> bool {
-        let top_level = |name: &str| match self.0.get(name) {
-            None if name == "network" => self.0.get("weather"),
-            value => value,
-        };
-        match key.split_once('.') {
-            Some((table, field)) => top_level(table).is_some_and(|table| table.get(field).is_some()),
-            None => top_level(key).is_some(),
+    /// Also counts the fields of the JSON object `changes` as keys of `[roles]`.
+    pub fn add_roles(&mut self, changes: &str) -> serde_json::Result<()> {
+        let changes: Map<String, Value> = serde_json::from_str(changes)?;
+        if let Value::Object(roles) = self.0.entry("roles").or_insert_with(|| Map::new().into()) {
+            roles.extend(changes);
         }
+        Ok(())
+    }
+
+    /// Returns whether the file sets `key`.
+    pub fn has(&self, key: &str) -> bool {
+        self.get(key).is_some()
+    }
+
+    /// Returns the value of `key`, which is a path such as `limit` or `roles.raft.election`.
+    pub fn get(&self, key: &str) -> Option<&Value> {
+        let mut path = key.split('.');
+        let top_level = match path.next()? {
+            "network" => self.0.get("network").or(self.0.get("weather")),
+            name => self.0.get(name),
+        };
+        path.try_fold(top_level?, |table, field| table.get(field))
     }
 }
 

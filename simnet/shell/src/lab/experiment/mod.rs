@@ -12,6 +12,8 @@ pub(crate) mod node_list;
 #[doc(hidden)]
 pub mod support;
 pub(crate) mod sync;
+#[doc(hidden)]
+pub mod timeouts;
 
 use anyhow::{Context, anyhow, bail};
 use measure::{Hold, Measure};
@@ -42,7 +44,7 @@ const MAX_REPLAYED: u64 = 100_000;
 /// default values.
 ///
 /// The file may also contain [`[measure]`](Measure) and [`[hold]`](Hold) tables. They are validated here, and
-/// the `course` tool reads them as [`Claims`].
+/// the `course` tool reads them as [`Claims`]. Likewise, only a lab's commands apply the key `timeout_factor`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "RawFile<R>", bound(deserialize = "R: Default + Deserialize<'de>"))]
 pub struct File<R: Default> {
@@ -91,6 +93,8 @@ struct RawFile<R: Default> {
     faults: Plan,
     #[serde(default = "default_limit")]
     limit: Micros,
+    #[serde(rename = "timeout_factor", deserialize_with = "timeouts::deserialize_factor")]
+    _timeout_factor: Option<u32>,
     #[serde(rename = "measure")]
     _measure: Measure,
     #[serde(rename = "hold")]
@@ -98,7 +102,7 @@ struct RawFile<R: Default> {
 }
 
 fn default_limit() -> Micros {
-    Experiment::<()>::default().limit
+    timeouts::default_limit(1)
 }
 
 impl<R: Default> TryFrom<RawFile<R>> for File<R> {

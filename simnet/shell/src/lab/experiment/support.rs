@@ -1,19 +1,19 @@
-//! Says before a run which parts of an experiment it would not apply, and afterwards whether it has injected a fault.
+//! Says before a run which parts of an experiment it would not apply, and afterwards whether it has skipped a fault.
 //!
 //! A run only notes what it ignores. The `course` tool uses this module to refuse a sweep or a bound that depends on it.
 
 use super::File;
 use super::ignored_keys::{LINK_KEYS, SIMULATED_NETWORK_KEYS};
+use super::timeouts::TIMEOUT_FACTOR;
 use crate::local::run::docker::Docker;
 use crate::local::run::injection_method::{damages_disk, follows_late, is_skipped};
-use crate::local::run::world::{CUTS_WITHOUT_EFFECT, ThisMachine, World};
+use crate::local::run::world::{ThisMachine, World};
 use crate::local::wire::fault_injector::WireFaults;
 use crate::local::wire::transport::TransportKind;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use simnet_core::WorldKind;
-use simnet_core::delay::Micros;
 use simnet_core::fault::Fault;
 use simnet_core::random::Chance;
 
@@ -60,7 +60,7 @@ impl Plan {
             keys.extend(PACKET_KEYS);
         }
         if setting.transport.is_none() {
-            keys.push("protocol");
+            keys.extend(["protocol", TIMEOUT_FACTOR]);
         }
 
         let mut keys: Vec<String> = keys.into_iter().map(String::from).collect();
@@ -89,7 +89,7 @@ impl Plan {
                 keys.push(format!("faults[{entry}].disk"));
             }
         }
-        if self.first_cut().is_some() {
+        if self.0.topology.as_ref().is_some_and(|topology| !topology.cuts.is_empty()) {
             keys.push("topology.cuts".to_string());
         }
         keys.extend(self.permanent_faults());
@@ -117,40 +117,13 @@ impl Plan {
         }
         keys
     }
+}
 
-    fn first_cut(&self) -> Option<Micros> {
-        self.0.topology.as_ref()?.cuts.iter().map(|cut| cut.at).min()
-    }
-
-    /// Returns whether the experiment has faults, but the `notes` of a run show that none of them has begun.
-    ///
-    /// A study's CSV file records this only in the notes, so their beginnings are a part of that format.
-    pub fn has_injected_nothing(&self, notes: &[String]) -> bool {
-        if self.fault_keys().is_empty() || !self.permanent_faults().is_empty() {
-            return false;
-        }
-
-        for (entry, scheduled) in self.0.faults.faults.iter().enumerate() {
-            let skipped = format!("skipping faults[{entry}]");
-            // A crash or a pause without an effect has not taken place, whereas other faults were in force. For a
-            // range, the note may concern only one of its nodes.
-            let kind = scheduled.fault.kind();
-            let missed = format!("faults[{entry}] (`{kind}`) had no effect");
-            let needs_effect = ["crash", "crash_amid", "pause"].contains(&kind)
-                && !scheduled.fault.nodes().iter().any(|node| node.contains(".."));
-            if !notes
-                .iter()
-                .any(|note| note.starts_with(&skipped) || (needs_effect && note.starts_with(&missed)))
-            {
-                return false;
-            }
-        }
-
-        let Some(at) = self.first_cut() else { return true };
-        let too_late = format!(" down` at {at}, because the run ended");
-        let was_too_late = |note: &String| note.starts_with("skipping `link ") && note.contains(&too_late);
-        notes.iter().any(|note| was_too_late(note) || note.starts_with(CUTS_WITHOUT_EFFECT))
-    }
+/// Returns whether the `notes` of a run show that it has skipped an entry of `[[faults]]` or of `topology.cuts`.
+///
+/// A study's CSV file records this only in the notes, so their beginnings are a part of that format.
+pub fn has_skipped_fault(notes: &[String]) -> bool {
+    notes.iter().any(|note| note.starts_with("skipping faults[") || note.starts_with("skipping `link "))
 }
 
 /// Returns a world that supports the same faults as `kind`, or `None` if that is the simulation or unknown.
@@ -170,6 +143,7 @@ mod tests {
     use super::*;
     use crate::local::run::notes::Notes;
     use crate::local::run::targets::expand;
+    use crate::local::run::world::CUTS_WITHOUT_EFFECT;
 
     fn plan(text: &str) -> Plan {
         Plan::of(&toml::from_str(text).unwrap()).unwrap()
@@ -179,7 +153,6 @@ mod tests {
     fn shape_and_zero_loss_are_no_faults() {
         let calm = "network = { loss = '0%', delay = '5ms' }\ntopology = { kind = 'linear', delay = '1ms', loss = '0%' }";
         assert_eq!(plan(calm).fault_keys(), [""; 0]);
-        assert!(!plan(calm).has_injected_nothing(&[]));
 
         let stormy = "weather = { loss = '1%' }\nfaults = [{ fault = 'crash', node = 'a', at = '1s', disk = 'wipe' }]\n\
                       topology = { links = [{ link = 'h1-s1', loss = '1%' }], cuts = [{ link = 'h1-s1', at = '1s' }] }";
@@ -214,30 +187,17 @@ mod tests {
     }
 
     #[test]
-    fn cut_of_an_unused_link_is_no_fault() {
-        let plan = plan("topology = { cuts = [{ link = 'h1-s1', at = '1s' }] }");
+    fn only_a_fault_that_never_began_is_skipped() {
+        let plan = plan("faults = [{ fault = 'crash', node = 'leader', at = '1s' }]");
+        let [fault] = &expand(&plan.0.faults, &[])[..] else { panic!("expected one fault") };
+        let mut skipped = Notes { is_quiet: true, ..Notes::default() };
+        skipped.add(fault.no_leader_note());
+        skipped.add_too_late(&fault.to_string());
+        skipped.add_too_late("`link h2-s1 down` at 3s");
 
-        assert!(plan.has_injected_nothing(&[CUTS_WITHOUT_EFFECT.to_string()]));
-        assert!(!plan.has_injected_nothing(&[]));
-    }
-
-    #[test]
-    fn one_injected_fault_suffices() {
-        let plan = plan(
-            "faults = [{ fault = 'crash', node = 'leader', at = '1s' }, { fault = 'isolate', node = 'a', at = '2s' }]\n\
-             topology = { cuts = [{ link = 'h1-s1', at = '4s' }, { link = 'h2-s1', at = '3s' }] }",
-        );
-        let faults = expand(&plan.0.faults, &[]);
-        let mut notes = Notes { is_quiet: true, ..Notes::default() };
-        notes.add(faults[0].no_leader_note());
-        notes.add_too_late(&faults[1].to_string());
-        notes.add_too_late("`link h2-s1 down` at 3s");
-
-        assert!(plan.has_injected_nothing(&notes.all));
-        for injected in 0..notes.all.len() {
-            let mut others = notes.all.clone();
-            others.remove(injected);
-            assert!(!plan.has_injected_nothing(&others), "{others:?}");
+        for note in skipped.all {
+            assert!(has_skipped_fault(std::slice::from_ref(&note)), "{note}");
         }
+        assert!(!has_skipped_fault(&[fault.no_effect_note(), CUTS_WITHOUT_EFFECT.to_string()]));
     }
 }

@@ -28,7 +28,7 @@ impl Cadence {
 
 /// Returns the notes on a run of the nodes `names`.
 pub(crate) fn caveats(recording: &Recording, names: &[Name], cadence: Option<Cadence>) -> Vec<String> {
-    let mut notes = Vec::new();
+    let mut notes: Vec<String> = recording.log.notes.iter().map(ToString::to_string).collect();
     if !recording.faults.is_empty() {
         notes.extend(stopped_senders(recording, names));
         notes.extend(skipped_deliveries(&recording.log, names));

@@ -77,13 +77,16 @@ impl<N: Copy + Ord> Deliveries<N> {
         self.settled = self.rows.len();
     }
 
-    /// Sets the status of the pending messages among `numbers`, a range without a start.
-    pub fn end_pending(&mut self, log: &mut Log, numbers: impl RangeBounds<N>, status: Status) {
+    /// Sets the status of the pending messages among `numbers`, a range without a start. Returns how many there were.
+    pub fn end_pending(&mut self, log: &mut Log, numbers: impl RangeBounds<N>, status: Status) -> u64 {
+        let mut ended = 0;
         while let Some(&(number, row)) = self.rows.get(self.settled)
             && numbers.contains(&number)
         {
+            ended += u64::from(log.status(row) == Status::Pending);
             log.end(row, status);
             self.settled += 1;
         }
+        ended
     }
 }

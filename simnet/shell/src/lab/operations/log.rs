@@ -4,20 +4,20 @@ use super::csv;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use simnet_core::{Name, NodeId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::path::Path;
 
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// The request was answered, or the message was delivered.
+    /// The request has done its job, or the message was delivered.
     Ok,
-    /// Its receiver has stopped waiting for it. A failed write may still have been applied.
+    /// It was refused or got a wrong answer, or its receiver has stopped waiting for it. A failed write may still have been applied.
     Failed,
     /// Its receiver is still waiting for it.
     Pending,
-    /// The delivery was not owed, for example because the receiver had not joined.
+    /// The delivery was not owed, for example because the receiver was not running.
     Skipped,
 }
 
@@ -74,6 +74,8 @@ pub struct Log {
     pub(super) rows: Vec<Row>,
     /// The name of a further latency, which pools all main kinds.
     pub(super) pooled: Option<&'static str>,
+    /// The lab's explanations of its rows.
+    pub(super) notes: BTreeSet<&'static str>,
 }
 
 impl Log {
@@ -96,6 +98,11 @@ impl Log {
     /// Also reports the latency of all main kinds together, as `name`.
     pub fn pool_as(&mut self, name: &'static str) {
         self.pooled = Some(name);
+    }
+
+    /// Adds a note to the run's report, unless it has that note already.
+    pub fn note(&mut self, note: &'static str) {
+        self.notes.insert(note);
     }
 
     /// Adds a pending operation that starts at `node`. The `receiver` of a request is that node too.

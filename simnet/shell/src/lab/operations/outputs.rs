@@ -44,7 +44,15 @@ pub(super) struct OutputRows {
 }
 
 impl OutputRows {
-    pub(super) fn add(&mut self, at_us: u64, node: NodeId, kind: &str, fields: Option<&Map<String, Value>>) {
+    /// Records an output. If it ends a request, that request gets `status`.
+    pub(super) fn add(
+        &mut self,
+        at_us: u64,
+        node: NodeId,
+        kind: &str,
+        fields: Option<&Map<String, Value>>,
+        status: Status,
+    ) {
         for (field, value) in fields.into_iter().flatten() {
             if let Some(field) = field.strip_suffix(LATENCY_SUFFIX)
                 && let Some(latency_us) = value.as_u64()
@@ -62,7 +70,7 @@ impl OutputRows {
             let first = self.requests.row_mut(row).kind;
             let name = format!("{} to {kind}", self.requests.info(first).name);
             self.requests.row_mut(row).kind = self.requests.kind(&name);
-            self.requests.set(row, Status::Ok);
+            self.requests.set(row, status);
         }
     }
 

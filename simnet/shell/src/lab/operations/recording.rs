@@ -1,7 +1,7 @@
 //! Watches the events of a run, and records its operations, outputs and leaders.
 
 use super::failover::{LeaderFn, Leaders};
-use super::log::Log;
+use super::log::{Log, Status};
 use super::outputs::{OutputRows, OutputTimes, variant};
 use super::stopwatch::{Latencies, Stopwatch};
 use super::time_series::FaultSpan;
@@ -33,6 +33,7 @@ pub(crate) struct Recording {
 /// What a lab has declared about its operations and leaders.
 pub(crate) struct Sources<P: Process> {
     pub logger: Option<Box<dyn Logger<P>>>,
+    pub is_failure: fn(&P::Output) -> bool,
     pub latencies: Option<Latencies<P>>,
     pub leads: Option<LeaderFn<P>>,
     pub group: fn(&P) -> u32,
@@ -52,11 +53,12 @@ pub(super) struct Unfinished {
 }
 
 impl Unfinished {
-    pub fn output(&mut self, at_us: u64, node: NodeId, output: &Value) {
+    /// Records an output. If it ends a request, that request gets `status`.
+    pub fn output(&mut self, at_us: u64, node: NodeId, output: &Value, status: Status) {
         let Some((kind, fields)) = variant(output) else { return };
         self.recording.outputs.add(at_us, node, kind);
         if !self.has_logger {
-            self.of_outputs.add(at_us, node, kind, fields);
+            self.of_outputs.add(at_us, node, kind, fields, status);
         }
     }
 
@@ -118,7 +120,8 @@ impl<P: Process> Monitor<P> for RecordingMonitor<P> {
         match *event {
             MonitorEvent::Sent { .. } | MonitorEvent::Delivered { .. } => return Ok(()),
             MonitorEvent::Output { node, output } => {
-                state.output(at_us, node, &serde_json::to_value(output).unwrap_or_default());
+                let status = if (self.sources.is_failure)(output) { Status::Failed } else { Status::Ok };
+                state.output(at_us, node, &serde_json::to_value(output).unwrap_or_default(), status);
                 return Ok(());
             }
             MonitorEvent::Crashed { node } => state.crash(at_us, node),

@@ -21,7 +21,7 @@ fn record(outputs: &[(u64, NodeId, impl Clone + Into<Value>)]) -> Recording {
     for (at_us, node, output) in outputs {
         match output.clone().into() {
             crash if crash == "crash" => run.crash(*at_us, *node),
-            output => run.output(*at_us, *node, &output),
+            output => run.output(*at_us, *node, &output, Status::Ok),
         }
     }
     run.finish(Vec::new(), 100)

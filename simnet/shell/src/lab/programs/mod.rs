@@ -201,7 +201,7 @@ fn list_nodes<P: Programs>(path: Option<&Path>, as_one_line: bool) -> Result<Exi
         nodes.push(NodeInfo { is_client: &*name != P::SERVER, remembers: false, name });
     }
     let roles = serde_json::to_value(roles)?;
-    let list = NodeList { protocol: None, transport: TRANSPORT.to_string(), nodes, roles };
+    let list = NodeList::new(TRANSPORT.to_string(), nodes, roles);
     print_json(&serde_json::to_value(list)?, as_one_line)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -114,6 +114,7 @@ fn ignored_settings(arguments: &Arguments) -> Result<Notes> {
     notes.add_all(keys.note_on_links(&arguments.on));
     notes.add_all(keys.note(&["network"], "this lab uses a real network; next: use [topology] on mininet"));
     notes.add_all(keys.note(&["sync"], "this lab's nodes have no simulated disks"));
+    notes.add_all(keys.note(&["timeout_factor"], "this lab has no timers"));
     Ok(notes)
 }
 

@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use simnet_core::adversary::Target;
 use simnet_core::checked::Question;
+use simnet_core::delay::Micros;
 use simnet_core::monitor::{Judgement, Monitor};
 use simnet_core::random::Random;
 use simnet_core::sim::{Sim, TimedOutput};
@@ -60,6 +61,23 @@ pub trait Setup:
     /// protocol assumes. `--transport` overrides it.
     const TRANSPORT: TransportKind = TransportKind::Tcp;
 
+    /// The longest round trip for which the default values of the [timers](Self::timers) are meant. On a network
+    /// whose round trips take up to N times as long, an experiment's `timeout_factor` is N by default.
+    const ROUND_TRIP: Duration = Duration::from_millis(20);
+
+    /// Returns the parameters that must grow with the network's round trips, such as timeouts and retransmission
+    /// intervals, each after its key in `[roles]`. An experiment multiplies them by its `timeout_factor`. Leave out
+    /// the durations that describe the workload.
+    fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
+        Vec::new()
+    }
+
+    /// Returns the keys of `[roles]` that have another default if the `timeout_factor` exceeds 1, with those defaults.
+    /// The timers of `self` are already scaled.
+    fn defaults_with_scaled_timers(&self) -> Vec<(&'static str, Micros)> {
+        Vec::new()
+    }
+
     /// Returns the maximum size in bytes of an encoded message on `transport`. The simulator reports a larger
     /// message as a violation. Override this with a small limit to test large values without slow runs.
     fn longest_message(&self, transport: TransportKind) -> usize {
@@ -89,7 +107,7 @@ pub trait Setup:
     }
 
     /// If one parameter makes others ineffective, returns its key and theirs. `run` warns if the experiment sets
-    /// any of the others.
+    /// any of the others, and a study refuses to sweep them.
     fn overridden_keys(&self) -> Option<(&'static str, &'static [&'static str])> {
         None
     }
@@ -125,7 +143,8 @@ pub trait Setup:
     /// [`TestCase::from_seed`](crate::lab::TestCase::from_seed) fills in the node names and the duration.
     fn swarm(&self) -> Swarm;
 
-    /// Returns the network conditions to use if the experiment has no `[network]` table.
+    /// Returns the network conditions to use if the experiment has no `[network]` table. Their `fifo` also applies to
+    /// a table that omits that key.
     fn default_network() -> NetworkConditions {
         NetworkConditions::default()
     }
@@ -200,6 +219,13 @@ pub trait Setup:
     #[doc(hidden)]
     fn operation_logger(&self) -> Option<Box<dyn Logger<Self::Node>>> {
         None
+    }
+
+    /// Returns whether `output` ends a request that did not do its job, such as a refused one. The request then counts
+    /// as failed, and has no latency. A correct negative answer, such as that a key is absent, is no failure.
+    fn is_failure(output: &<Self::Node as Process>::Output) -> bool {
+        let _ = output;
+        false
     }
 
     /// Returns the schedule of the senders, if it is fixed, so that a run that falls behind it gets a note.

@@ -106,6 +106,7 @@ fn conclusion(outcome: &Outcome, status: u8) -> String {
         text.push_str("Every invariant held in this run.\n");
     } else if status == UNDECIDED && (outcome.unknown.is_none() || !outcome.waits.is_empty()) {
         text.push_str("No violation was found, but the run ended before its workload was complete.\n");
+        text.push_str("next: if the nodes only need more time, raise the experiment's `limit`\n");
     } else if status == UNDECIDED {
         text.push_str("The other invariants held in this run.\n");
     }
@@ -148,6 +149,13 @@ fn facts_table(outcome: &Outcome, verdict: &str) -> String {
         facts.add_rows(outages(&outcome.times));
     }
     facts.add_row(["nodes".to_owned(), names(&outcome.nodes)]);
+    if let Some(factor @ 2..) = outcome.timeout_factor {
+        let mut text = factor.to_string();
+        for (key, value) in &outcome.scaled_keys {
+            text += &format!("\n{key} = {value}");
+        }
+        facts.add_row(["timeout factor".to_owned(), text]);
+    }
 
     let fired = outcome.faults.iter().filter(|(_, count)| **count > 0);
     let fired: Vec<String> = fired.map(|(kind, count)| fault_count(kind, *count, &outcome.world)).collect();
@@ -259,6 +267,9 @@ fn messages_table(outcome: &Outcome) -> String {
 /// Formats a number whose `key` ends with a unit of time, such as `p50_ns`, and returns it after the rest of the key.
 fn format_time<'a>(key: &'a str, value: &Value) -> Option<(&'a str, String)> {
     let (suffix, unit_ns) = TIME_SUFFIXES.into_iter().find(|(suffix, _)| key.ends_with(suffix))?;
+    if value.is_null() {
+        return Some((key.strip_suffix(suffix)?, "none".to_owned()));
+    }
     let number = value.as_f64()?;
     #[allow(clippy::float_arithmetic, reason = "printing a result cannot affect any run")]
     let ns = (number.abs() * unit_ns as f64) as u64;

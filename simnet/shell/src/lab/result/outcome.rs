@@ -4,6 +4,7 @@ use crate::lab::operations::Times;
 use crate::local::run::host_load::HostLoad;
 use anyhow::{Result, anyhow};
 use serde::Deserialize;
+use simnet_core::delay::Micros;
 use std::collections::BTreeMap;
 
 pub use simnet_core::Count;
@@ -63,6 +64,11 @@ pub struct Outcome {
     /// The ways in which the run differs from its experiment file, such as a fault that was skipped.
     #[serde(default)]
     pub notes: Vec<String>,
+    /// The factor by which the lab's timers were multiplied, if it has any.
+    pub timeout_factor: Option<u32>,
+    /// The value of each key that this factor has changed.
+    #[serde(default)]
+    pub scaled_keys: BTreeMap<String, Micros>,
     /// The messages sent, by message type.
     pub messages: BTreeMap<String, Count>,
     /// The messages sent, by sender, receiver and message type. Empty if the lab does not report them.

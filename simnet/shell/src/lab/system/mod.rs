@@ -85,6 +85,6 @@ fn list_nodes(system: System) -> Result<()> {
             is_client: system.entry(node).client,
         });
     }
-    let list = NodeList { protocol: None, transport: String::new(), nodes, roles: system.roles.into() };
+    let list = NodeList::new(String::new(), nodes, system.roles.into());
     Ok(print_line(serde_json::to_string(&list)?)?)
 }

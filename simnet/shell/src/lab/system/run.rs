@@ -205,6 +205,7 @@ impl Run<'_> {
                 "a system's programs use their own sockets and files",
             ),
         );
+        notes.add_all(keys.note(&["timeout_factor"], "a system's programs choose their own timeouts"));
         Ok(notes)
     }
 

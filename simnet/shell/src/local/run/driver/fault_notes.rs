@@ -76,19 +76,17 @@ impl Driver<'_> {
     /// Adds a note for each fault or link cut among `actions`, which the end of the run has prevented.
     pub(super) fn note_unperformed(&mut self, actions: &[Action]) {
         for action in actions {
-            match action.effect {
-                ActionKind::AimAtLeader
-                | ActionKind::Kill(_)
-                | ActionKind::Pause(_)
-                | ActionKind::Impair(_) => {
-                    self.notes.add_too_late(&self.faults[action.fault].to_string());
-                }
-                ActionKind::Change(position) if !self.changes[position].heals => {
-                    let Change { at, described, .. } = &self.changes[position];
-                    self.notes.add_too_late(&format!("`{described}` at {}", Micros::from(*at)));
-                }
-                _ => {}
+            if !self.begins_fault(action) {
+                continue;
             }
+            let what = match action.effect {
+                ActionKind::Change(position) => {
+                    let Change { at, described, .. } = &self.changes[position];
+                    format!("`{described}` at {}", Micros::from(*at))
+                }
+                _ => self.faults[action.fault].to_string(),
+            };
+            self.notes.add_too_late(&what);
         }
     }
 

@@ -41,7 +41,8 @@ impl Driver<'_> {
         actions
     }
 
-    /// Sends the listening nodes their rules, and begins the network faults of time 0, so that no message escapes them.
+    /// Sends the listening nodes their rules, and begins the faults of time 0. Injecting a fault takes a while, so a
+    /// message or a whole short run could otherwise escape it.
     pub(super) async fn prepare_faults(
         &mut self,
         launch: &mut Launch,
@@ -50,13 +51,23 @@ impl Driver<'_> {
         for node in self.ids() {
             self.send_rules(launch, node).await;
         }
-        let is_initial =
-            |action: &Action| action.at.is_zero() && matches!(action.effect, ActionKind::Impair(_));
-        while let Some(position) = actions.iter().position(is_initial) {
+        while let Some(position) =
+            actions.iter().position(|action| action.at.is_zero() && self.begins_fault(action))
+        {
             let action = actions.remove(position);
             self.perform(launch, action, actions).await?;
         }
         Ok(())
+    }
+
+    /// Returns whether `action` begins a fault or a link cut.
+    pub(super) fn begins_fault(&self, action: &Action) -> bool {
+        use ActionKind::*;
+        match action.effect {
+            AimAtLeader | Kill(_) | Pause(_) | Impair(_) => true,
+            Change(position) => !self.changes[position].heals,
+            Join(_) | Restart(_) | Resume(_) | Heal => false,
+        }
     }
 
     /// Sends a node's new process its rules. Even an empty list makes it report the overflows that a fault causes.

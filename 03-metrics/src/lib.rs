@@ -65,7 +65,7 @@ pub use drain::{Drain, Summary};
 pub use file::FileSink;
 pub use percentile::Percentiles;
 pub use point::{Point, Value};
-pub use recorder::{Counter, Gauge, Latency, Options, Recorder};
+pub use recorder::{Counter, Gauge, Latency, Options, Recorder, Unstarted};
 pub use sink::{Delivered, MemorySink, Sink, SinkError, Taken};
 
 /// A longer timeout is shortened to these 100 years, because adding it to the current time could overflow.

@@ -6,7 +6,7 @@
 use crate::clock::wall;
 use crate::drain::{Drain, Event, Summary, lock};
 use crate::point::Point;
-use crate::queue::{Counts, Offer, bounded};
+use crate::queue::{Counts, Offer, Take, bounded};
 use crate::sink::Sink;
 use crate::stamp::Stamps;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -136,9 +136,32 @@ impl Inner {
 #[derive(Clone)]
 pub struct Recorder(Arc<Inner>);
 
+/// The queue of a recorder that has no sink yet. See [`Recorder::unstarted`].
+pub struct Unstarted {
+    inner: Arc<Inner>,
+    receiver: Take<Event>,
+    options: Options,
+}
+
+impl Unstarted {
+    /// Starts the background thread that empties the recorder into `sink`.
+    pub fn start(self, sink: impl Sink + 'static) -> Drain {
+        Drain::start(self.inner, self.receiver, Box::new(sink), self.options)
+    }
+}
+
 impl Recorder {
     /// Starts the background thread that empties the recorder into `sink`.
     pub fn start(sink: impl Sink + 'static, options: Options) -> (Recorder, Drain) {
+        let (recorder, unstarted) = Recorder::unstarted(options);
+        (recorder, unstarted.start(sink))
+    }
+
+    /// Creates a recorder whose points wait in its queue until it gets a sink.
+    ///
+    /// Allocating the queue takes milliseconds. A program that can open its sink only once the measured events have
+    /// begun calls this before them, because it would otherwise record its own start as their latency.
+    pub fn unstarted(options: Options) -> (Recorder, Unstarted) {
         let (queue, receiver) = bounded(options.capacity);
         let inner = Arc::new(Inner {
             queue,
@@ -151,7 +174,7 @@ impl Recorder {
             stamps: Stamps::default(),
             clock: options.clock,
         });
-        (Recorder(inner.clone()), Drain::start(inner, receiver, Box::new(sink), options))
+        (Recorder(inner.clone()), Unstarted { inner, receiver, options })
     }
 
     /// Records a point, and returns whether the queue accepted it. A point without a timestamp gets a unique

@@ -6,7 +6,7 @@ mod scripted;
 
 use metrics::clock::service::Clock;
 use metrics::sample::Sample;
-use scripted::{ClosedPort, Reply, Server};
+use scripted::{ACCEPT, ClosedPort, Reply, Server};
 use serde_json::Value;
 use simnet::local::zmtp::handshake;
 use simnet::test_kit::{TIMEOUT, fail_after_crash, wait_for};
@@ -256,6 +256,20 @@ fn send_delivers_a_leftover_spool() {
         run(&["send", &spool, "--url", &server.url(), "--max-backoff", "5ms", "--settle", "5ms"]);
     assert_eq!((output.concat().as_str(), status), ("2 of 2 lines sent, 0 left", 0));
     assert_eq!(std::fs::read_to_string(&spool).expect("a file"), "");
+}
+
+#[test]
+fn send_outlasts_its_timeout_while_it_makes_progress() {
+    // The server postpones each of 4 batches by 1 s, so the upload takes longer than the timeout.
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("run.lp").display().to_string();
+    std::fs::write(&file, "m f=1 1\nm f=2 2\nm f=3 3\nm f=4 4\n").expect("a file");
+    let server = Server::start(vec![[Reply::Respond(503, "Retry-After: 1\r\n", ""), ACCEPT]; 4].concat());
+    let flags = ["--precision", "ns", "--batch", "1", "--settle", "0s", "--timeout", "3500ms"];
+
+    let (output, status) = run(&[&["send", &file, "--url", &server.url()], &flags[..]].concat());
+
+    assert_eq!((output.last().map(String::as_str), status), (Some("4 of 4 lines sent, 0 left"), 0));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Writes an experiment's log of operations: one row for each value that the client stores or looks up, however often
-//! it retries. The lookups of an audit are secondary rows. Provided code.
+//! it retries. Secondary rows time each attempt of a lookup, and the lookups of an audit. Provided code.
 
 use crate::client::Request;
 use crate::id::Id;
@@ -22,6 +22,28 @@ struct Operation {
     request: Request,
     client: NodeId,
     row: RowId,
+    /// For a lookup of the workload, the row of its latest attempt.
+    attempt: Option<RowId>,
+}
+
+impl Operation {
+    fn start_attempt(&mut self, log: &mut Log) {
+        if let Request::Get(_) = self.request {
+            let kind = log.secondary_kind("Attempt to Done");
+            self.attempt = Some(log.start(kind, self.client, Some(self.client)));
+        }
+    }
+
+    fn end_attempt(&self, status: Status, log: &mut Log) {
+        if let Some(attempt) = self.attempt {
+            log.set(attempt, status);
+        }
+    }
+
+    fn end(self, status: Status, log: &mut Log) {
+        self.end_attempt(status, log);
+        log.set(self.row, status);
+    }
 }
 
 impl Operations {
@@ -32,13 +54,16 @@ impl Operations {
             Request::Get(_) => log.kind("Get to Done"),
             Request::Audit(_) => log.secondary_kind("Audit to Done"),
         };
-        self.pending.insert(rpc, Operation { request, client, row: log.start(kind, client, Some(client)) });
+        let row = log.start(kind, client, Some(client));
+        let mut operation = Operation { request, client, row, attempt: None };
+        operation.start_attempt(log);
+        self.pending.insert(rpc, operation);
     }
 
     /// Ends the operation `rpc`, whose reply `has_value` and counts `copies` stored copies.
     fn end(&mut self, rpc: Id, has_value: bool, copies: u32, log: &mut Log) {
-        let Some(Operation { request, row, .. }) = self.pending.remove(&rpc) else { return };
-        let status = match request {
+        let Some(operation) = self.pending.remove(&rpc) else { return };
+        let status = match operation.request {
             Request::Put(index) if copies > 0 => {
                 self.stored.insert(index);
                 Status::Ok
@@ -48,7 +73,7 @@ impl Operations {
             }
             Request::Put(_) | Request::Get(_) | Request::Audit(_) => Status::Failed,
         };
-        log.set(row, status);
+        operation.end(status, log);
     }
 }
 
@@ -74,14 +99,16 @@ impl Logger<Node> for Operations {
                 if let Some(Node::Client(client)) = nodes.process(node)
                     && let Some(&timed_out) =
                         self.pending.keys().find(|rpc| client.pending_request(rpc).is_none())
-                    && let Some(operation) = self.pending.remove(&timed_out)
+                    && let Some(mut operation) = self.pending.remove(&timed_out)
                 {
+                    operation.end_attempt(Status::Failed, log);
+                    operation.start_attempt(log);
                     self.pending.insert(client.latest_rpc(), operation);
                 }
             }
             MonitorEvent::Crashed { node } => {
                 for (_, operation) in self.pending.extract_if(.., |_, operation| operation.client == node) {
-                    log.set(operation.row, Status::Failed);
+                    operation.end(Status::Failed, log);
                 }
             }
             _ => {}

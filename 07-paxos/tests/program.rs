@@ -5,6 +5,7 @@ use serde_json::Value;
 use simnet::lab::conformance;
 use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
 use simnet::test_kit::run_locally;
+use simnet::trace::{Kind, Trace};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -233,4 +234,21 @@ fn measured_outage_has_its_known_length() {
     // A decision takes 6 messages.
     let roles = "roles = { proposers = 1 }";
     assert_outage(env!("CARGO_BIN_EXE_paxos"), roles, "p1", 2..1_002, 30);
+}
+
+#[test]
+fn crash_and_pause_at_time_0_precede_the_first_message() {
+    for fault in ["crash", "pause"] {
+        let trace = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{fault}-at-0.jsonl"));
+        let mut run = Command::new(env!("CARGO_BIN_EXE_paxos"));
+        run.args(["run", "--trace"]).arg(&trace);
+
+        let output =
+            run_locally(&mut run, &format!("faults = [{{ fault = '{fault}', node = 'a1', at = '0s' }}]"));
+
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let events = Trace::read(&std::fs::read(&trace).unwrap()[..]).unwrap().events;
+        let injected = events.iter().find(|event| matches!(event.kind, Kind::Crash | Kind::Pause)).unwrap();
+        assert_eq!(injected.at, 0, "the time of the {fault}");
+    }
 }

@@ -28,6 +28,8 @@ use std::time::Duration;
 
 /// The number of events after which a test's run counts as endless. A correct run has far fewer.
 const MAX_EVENTS: u64 = 1_000_000;
+/// The time that an experiment allows for the discovery, in leases. A DHT with brokers needs up to 4.
+const DISCOVERY_LEASES: u64 = 5;
 
 /// Runs a storm (a simulation with random faults) for one seed, followed by a fault-free phase in which all
 /// nodes must agree. `change` adjusts the randomly generated cluster configuration.
@@ -194,9 +196,13 @@ impl Setup for Roles {
         vec![("lease", &mut self.lease), ("election", &mut self.election), ("look", &mut self.look)]
     }
 
-    /// On a slow network, discovery would outlast the whole workload.
-    fn defaults_with_scaled_timers(&self) -> Vec<(&'static str, Micros)> {
-        vec![("begins", Micros(self.lease.0.saturating_mul(2)))]
+    /// Delays the first sample until the discovery is over, except with the central directory on a fast network.
+    /// Otherwise the discovery could outlast the whole workload.
+    fn derived_defaults(&self, timeout_factor: u32) -> Vec<(&'static str, Micros)> {
+        if timeout_factor == 1 && self.directory == Kind::Central {
+            return Vec::new();
+        }
+        vec![("begins", Micros(self.lease.0.saturating_mul(DISCOVERY_LEASES)))]
     }
 
     fn leader_group(node: &Node) -> u32 {

@@ -88,6 +88,15 @@ class Unattended(unittest.TestCase):
                     self.write_experiment(program, {**cut, "at": "0s", "duration": "2s"})
                     self.output_of(program, "run", "--on", self.world)
 
+    def test_acceptor_that_is_down_from_time_0_sends_nothing(self) -> None:
+        for fault in ["crash", "pause"]:
+            with self.subTest(fault=fault):
+                # The decision needs both acceptors.
+                self.write_experiment("paxos", {"fault": fault, "node": "a1", "at": "0s", "duration": "2s"})
+
+                report = json.loads(self.output_of("paxos", "run", "--on", self.world, "--json"))
+                self.assertGreaterEqual(report["times"]["last_us"]["Answered"], 2_000_000)
+
     def test_restarted_node_is_reached(self) -> None:
         # The decision needs both acceptors, and the second answers only after the first has restarted.
         self.write_experiment(

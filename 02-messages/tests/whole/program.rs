@@ -4,7 +4,9 @@
 use messages::{ben_or, clocks, commit, link, mutex, snapshot};
 use serde_json::Value;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
+use simnet::lab::hand_calculation::{
+    FIVE_MS, Logged, assert_latencies, assert_outage, simulate, under_faults,
+};
 use simnet::test_kit::run_locally;
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -151,4 +153,15 @@ fn measured_outage_has_its_known_length() {
     // The lock passes on every 5 ms, and at most 3 requests are granted without p1.
     let roles = "protocol = 'mutex'\nroles = { processes = 3, wishes = 20, think = '0ms', hold = '0ms' }";
     assert_outage(env!("CARGO_BIN_EXE_messages"), roles, "p1", 102..1_102, 15);
+}
+
+#[test]
+fn network_table_keeps_fifo_unless_it_says_otherwise() {
+    let passes = |seed: u64, fifo: &str| {
+        let experiment = format!("protocol = 'bank'\nseed = {seed}\n[network]\ndelay = '1ms..20ms'\n{fifo}");
+        Logged::of(env!("CARGO_BIN_EXE_messages"), &experiment, false).has_finished
+    };
+
+    assert!((1..=10).all(|seed| passes(seed, "")));
+    assert!((1..=10).any(|seed| !passes(seed, "fifo = false")));
 }

@@ -7,7 +7,7 @@ use metrics::influx::address::{Address, Target};
 use metrics::influx::sink::{InfluxOptions, InfluxSink, Watch};
 use metrics::influx::spool::Spool;
 use metrics::influx::token::Token;
-use metrics::{Drain, FileSink, Options, Point, Recorder};
+use metrics::{Drain, FileSink, Options, Point, Recorder, Unstarted};
 use simnet::delay::Micros;
 use simnet::local::stop::Stop;
 use simnet::text::{self, print_line, quoted, warn};
@@ -23,7 +23,7 @@ const DEFAULT_FINISH_TIMEOUT: Micros = Micros(60_000_000);
 const DEFAULT_BUCKET: &str = "metrics";
 
 /// The flags that identify a database.
-#[derive(Args)]
+#[derive(Args, Clone)]
 // No `Debug`: it would show the token.
 pub struct Database {
     /// The database address, http://HOST:PORT (TLS is not supported). Commands that require a database
@@ -148,7 +148,7 @@ fn is_same_file(first: &Path, second: &Path) -> bool {
 }
 
 /// The flags that control delivery to a database.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub struct Sending {
     /// Compress request bodies with gzip.
     #[arg(long)]
@@ -197,7 +197,7 @@ impl Sending {
 }
 
 /// The sinks for points: a file, a database, or both.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub struct Sinks {
     /// Write points to this file, replacing its contents unless --append is given.
     #[arg(long, value_name = "FILE")]
@@ -219,6 +219,19 @@ pub struct Sinks {
     /// How long to keep delivering at shutdown. Points that have not settled by then stay in the spool.
     #[arg(long, default_value_t = DEFAULT_FINISH_TIMEOUT)]
     finish_timeout: Micros,
+}
+
+/// The recorders of [`Sinks`] that are not open yet.
+pub struct Queues {
+    file: Option<(Recorder, Unstarted)>,
+    database: Option<(Recorder, Unstarted)>,
+}
+
+impl Queues {
+    /// Returns the recorders, which already accept points.
+    pub fn recorders(&self) -> Vec<Recorder> {
+        self.file.iter().chain(&self.database).map(|(recorder, _)| recorder.clone()).collect()
+    }
 }
 
 /// One running recorder for each destination of points (the output file and the database).
@@ -292,22 +305,35 @@ impl Sinks {
         Ok(())
     }
 
-    /// Starts one recorder per sink. The output file is truncated unless `--append` is given.
-    pub fn start(&self, program: &str) -> Result<Recorders> {
+    /// Allocates the queue of one recorder per sink, without opening any file.
+    pub fn queues(&self) -> Queues {
         let options = Options { capacity: self.capacity as usize, ..Options::default() };
+        let mut queues = Queues { file: None, database: None };
+        if self.file.is_some() {
+            queues.file = Some(Recorder::unstarted(options));
+        }
+        if self.database.url.is_some() {
+            queues.database = Some(Recorder::unstarted(options));
+        }
+        queues
+    }
+
+    /// Opens the sinks, and starts to empty the `queues` into them. The output file is truncated unless `--append` is
+    /// given.
+    pub fn start(&self, program: &str, queues: Queues) -> Result<Recorders> {
         let mut recorders = Vec::new();
-        if let Some(path) = &self.file {
+        if let (Some(path), Some((recorder, unstarted))) = (&self.file, queues.file) {
             let sink = if self.append { FileSink::append(path)? } else { FileSink::create(path)? };
             let name = path.display().to_string();
             let cut = sink.cut();
             if cut > 0 {
                 warn(format_args!("{name}: removed a torn last line of {cut} bytes"));
             }
-            let (recorder, drain) = Recorder::start(sink, options);
+            let drain = unstarted.start(sink);
             recorders.push(Recording { name, recorder, drain, database: None });
         }
 
-        if let Some(target) = self.database.target()? {
+        if let (Some(target), Some((recorder, unstarted))) = (self.database.target()?, queues.database) {
             let name = target.address.to_string();
             let spool = self.spool(program);
             let sink = InfluxSink::start(target, self.sending.options(spool.clone()))?;
@@ -322,7 +348,7 @@ impl Sinks {
             let sending_flags = self.sending.to_flags();
             let send_command = format!("metrics send {}{database_flags}{sending_flags}", quoted(&spool));
             let database = Some(DatabaseOutput { sink: sink.watch(), send_command });
-            let (recorder, drain) = Recorder::start(sink, options);
+            let drain = unstarted.start(sink);
             recorders.push(Recording { name, recorder, drain, database });
         }
         Ok(Recorders { recorders, finish_timeout: self.finish_timeout })

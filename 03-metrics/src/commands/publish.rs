@@ -128,7 +128,7 @@ async fn publish_all(arguments: &Arguments) -> Result<ExitCode> {
     waiting::explain(awaited, publisher.wait_for(arguments.subscribers)).await?;
     let mut stop = Stop::listen()?;
     // Open the sinks only now, so that the output file is untouched if no subscriber joins.
-    let recorders = arguments.sinks.start(PROGRAM)?;
+    let recorders = arguments.sinks.start(PROGRAM, arguments.sinks.queues())?;
     print_line(format_args!("{} joined", publisher.joined()));
 
     let mut sent = 0;

@@ -6,7 +6,6 @@ use super::report::left_out as left_out_of;
 use super::terminal::{counted, shut_down, status_of};
 use anyhow::{Result, bail};
 use clap::Args;
-use metrics::Sink;
 use metrics::influx::address::Target;
 use metrics::influx::sink::InfluxSink;
 use metrics::influx::spool::Spool;
@@ -38,7 +37,7 @@ pub struct Arguments {
     /// Print one JSON object.
     #[arg(long)]
     json: bool,
-    /// Give up after this long.
+    /// Give up if no further line is sent for this long.
     #[arg(long, default_value = "60s")]
     timeout: Micros,
 }
@@ -103,7 +102,7 @@ async fn send_all(arguments: &Arguments, target: Target) -> Result<ExitCode> {
     let watch = sink.watch();
     let timeout = arguments.timeout.into();
     let (sink, delivered) = shut_down(&name, Some(&watch), &mut stop, move || {
-        let delivered = sink.close(timeout);
+        let delivered = sink.close_when_stalled(timeout);
         (sink, delivered)
     })
     .await?;

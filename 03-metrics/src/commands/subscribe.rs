@@ -1,7 +1,7 @@
 //! `metrics subscribe`: receives messages, and records the one-way latency of each. Provided code.
 
 use super::latency_summary::LatencySummary;
-use super::options::{Recorders, Sinks};
+use super::options::Sinks;
 use super::terminal::{counted, progress, status_of};
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
@@ -9,7 +9,7 @@ use metrics::clock::offset::{Offset, one_way_ns, throughout};
 use metrics::clock::service::{Answer, Asker, ClockError};
 use metrics::clock::wall;
 use metrics::sample::Sample;
-use metrics::{Point, Value, decimal};
+use metrics::{Point, Recorder, Value, decimal};
 use simnet::delay::Micros;
 use simnet::lab::{block_on, waiting};
 use simnet::local::address::remote_advice;
@@ -18,6 +18,7 @@ use simnet::text::{print_line, truncate, warn};
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use zmq::endpoint;
 use zmq::joiner::subscriber::Subscriber;
@@ -128,18 +129,28 @@ async fn subscribe_all(arguments: &Arguments) -> Result<ExitCode> {
     let everything = [String::new()];
     let topics = if arguments.topics.is_empty() { &everything[..] } else { &arguments.topics };
     let awaited = format!("the publisher at {publisher}; next: pass its address with -p");
+    // The publisher starts at the join, so whatever this thread does after it delays the first messages.
+    let queues = arguments.sinks.queues();
+    let recorders = queues.recorders();
+    let mut counts = MessageCounts::default();
+    let sinks = arguments.sinks.clone();
     let mut subscriber = waiting::explain(awaited, Subscriber::join(&publisher, topics, wait)).await?;
     let mut stop = Stop::listen()?;
-    // Open the sinks only now, so that the output file is untouched if joining fails.
-    let recorders = arguments.sinks.start(PROGRAM)?;
-    print_line("joined");
 
-    let mut counts = MessageCounts::default();
-    // This holds the publisher's message count, or `None` after Ctrl-C.
-    let ended = tokio::select! {
-        ended = receive(&mut subscriber, &name, &recorders, clock_offset, &mut counts) => ended.map(Some),
-        () = stop.requested() => Ok(None),
+    // Open the sinks only now, so that the output file is untouched if joining fails.
+    let opening = async {
+        let recorders = spawn_blocking(move || sinks.start(PROGRAM, queues)).await??;
+        print_line("joined");
+        anyhow::Ok(recorders)
     };
+    // This gives the publisher's message count, or `None` after Ctrl-C.
+    let receiving = async {
+        tokio::select! {
+            ended = receive(&mut subscriber, &name, &recorders, clock_offset, &mut counts) => Ok(ended.map(Some)),
+            () = stop.requested() => Ok(Ok(None)),
+        }
+    };
+    let (recorders, ended) = tokio::try_join!(opening, receiving)?;
 
     // Write and report the recorded points in every case, even if the time service no longer replies.
     let saw_end_marker = matches!(ended, Ok(Some(_)));
@@ -202,7 +213,7 @@ fn clock_of(publisher: &str) -> String {
 async fn receive(
     subscriber: &mut Subscriber,
     name: &str,
-    recorders: &Recorders,
+    recorders: &[Recorder],
     clock_offset: Offset,
     counts: &mut MessageCounts,
 ) -> Result<u64> {
@@ -226,7 +237,9 @@ async fn receive(
             continue;
         }
         let topic = String::from_utf8_lossy(&frames[0]).into_owned();
-        recorders.point(&delivery(&topic, &sample, received_ns, clock_offset).tag("subscriber", name));
+        for recorder in recorders {
+            recorder.point(delivery(&topic, &sample, received_ns, clock_offset).tag("subscriber", name));
+        }
         counts.latencies.record(one_way_ns(sample.sent_ns, received_ns, clock_offset));
         *counts.topics.entry(topic).or_default() += 1;
     }

@@ -69,9 +69,9 @@ pub fn progress(length: Option<u64>, what: &str) -> ProgressBar {
     }
     let (bar, template) = match length {
         Some(length) => {
-            (ProgressBar::new(length), "{msg} {wide_bar} {human_pos} of {human_len}, {per_sec}, {eta} left")
+            (ProgressBar::new(length), "{msg} {wide_bar} {human_pos} of {human_len}, {per_sec:0}, {eta} left")
         }
-        None => (ProgressBar::new_spinner(), "{spinner} {human_pos} {msg}, {per_sec}, {elapsed}"),
+        None => (ProgressBar::new_spinner(), "{spinner} {human_pos} {msg}, {per_sec:0}, {elapsed}"),
     };
     let style = ProgressStyle::with_template(template).expect("both templates are well-formed");
     bar.with_message(what.to_string()).with_style(style)

@@ -94,6 +94,10 @@ struct State {
     /// Set when a file operation fails, which stops the sender.
     has_file_error: bool,
     shutdown_deadline: Option<Instant>,
+    /// The largest offset up to which the lines have ever been sent.
+    furthest_offset: u64,
+    /// If it is set, the shutdown deadline moves to this long after each batch that advances `furthest_offset`.
+    stall_timeout: Option<Duration>,
 }
 
 impl State {
@@ -142,6 +146,14 @@ impl State {
             }
             Answered::PutAside => self.dead_letter(batch, message.unwrap_or_default()),
             Answered::Again => self.last_error = message,
+        }
+
+        // Lines that are only sent again are no progress, or a server that keeps restarting would prevent the timeout.
+        if self.delivery.sent() > self.furthest_offset {
+            self.furthest_offset = self.delivery.sent();
+            if let Some(timeout) = self.stall_timeout {
+                self.shutdown_deadline = Some(Instant::now() + timeout);
+            }
         }
     }
 
@@ -281,6 +293,8 @@ impl InfluxSink {
             last_error: None,
             has_file_error: false,
             shutdown_deadline: None,
+            furthest_offset: settled,
+            stall_timeout: None,
         };
 
         let connection = Connection::new(target.address.clone());
@@ -296,6 +310,7 @@ impl InfluxSink {
             target,
             options,
             started: Instant::now(),
+            has_responded: false,
         };
         let thread = std::thread::spawn(move || {
             // Dropping this sender signals that the thread has ended, even after a panic.
@@ -303,6 +318,20 @@ impl InfluxSink {
             sender.run();
         });
         Ok(InfluxSink { shared, thread: Some(thread), done })
+    }
+
+    /// Like [`Sink::close`], but `timeout` starts again whenever further lines have been sent.
+    ///
+    /// # Errors
+    /// Fails if the spool cannot be read.
+    pub fn close_when_stalled(&mut self, timeout: Duration) -> Result<Delivered, SinkError> {
+        let mut state = self.shared.lock();
+        // A deadline from `Watch::hurry` stays.
+        if state.shutdown_deadline.is_none() {
+            state.stall_timeout = Some(timeout.min(MAX_TIMEOUT));
+        }
+        drop(state);
+        self.close(timeout)
     }
 
     /// How many lines an earlier program had left in the spool.
@@ -382,7 +411,10 @@ impl Watch {
     /// Makes the sink stop immediately. Lines that are unsent, or that the server may not have on disk yet,
     /// stay in the spool file.
     pub fn hurry(&self) {
-        self.0.lock().shutdown_deadline = Some(Instant::now());
+        let mut state = self.0.lock();
+        state.shutdown_deadline = Some(Instant::now());
+        state.stall_timeout = None;
+        drop(state);
         self.0.wake_sender();
     }
 }
@@ -425,6 +457,11 @@ impl Sink for InfluxSink {
 }
 
 impl InfluxSink {
+    /// Returns the time until the shutdown deadline.
+    fn time_left(&self) -> Duration {
+        self.shared.lock().limit_to_deadline(MAX_TIMEOUT)
+    }
+
     fn end(&mut self, timeout: Duration) {
         let Some(thread) = self.thread.take() else { return };
         let deadline = Instant::now() + timeout.min(MAX_TIMEOUT);
@@ -432,10 +469,12 @@ impl InfluxSink {
         self.shared.lock().shutdown_deadline.get_or_insert(deadline);
         self.shared.wake_sender();
 
-        let ended = self.done.recv_timeout(timeout.saturating_add(GRACE_PERIOD));
-        if ended == Err(RecvTimeoutError::Timeout) {
-            // The thread is blocked in a request. It is detached, and dropping the sink interrupts it.
-            return;
+        // Progress may move the deadline during a wait.
+        while self.done.recv_timeout(self.time_left() + GRACE_PERIOD) == Err(RecvTimeoutError::Timeout) {
+            if self.time_left().is_zero() {
+                // The thread is blocked in a request. It is detached, and dropping the sink interrupts it.
+                return;
+            }
         }
         if let Err(panic) = thread.join()
             && !std::thread::panicking()
@@ -468,6 +507,8 @@ struct Sender {
     target: Target,
     options: InfluxOptions,
     started: Instant,
+    /// Whether the server has ever responded, which shows that its address is right.
+    has_responded: bool,
 }
 
 impl Sender {
@@ -575,6 +616,7 @@ impl Sender {
         let request = request::write(&self.target, &body, self.options.gzip);
         match self.connection.ask(&request, timeout) {
             Ok(answer) => {
+                self.has_responded = true;
                 let status = answer.head.status;
                 let verdict = if advice::is_false_success(status) {
                     Verdict::Refused
@@ -596,6 +638,12 @@ impl Sender {
             }
             Err(error @ NoAnswer::NotHttp(..)) => {
                 SendOutcome { verdict: Verdict::Refused, message: Some(error.to_string()), too_old: None }
+            }
+            Err(NoAnswer::TimedOut(address, _)) if self.has_responded => {
+                let message = format!(
+                    "the time ran out while {address}, which had responded before, was handling a batch"
+                );
+                SendOutcome { verdict: Verdict::Away, message: Some(message), too_old: None }
             }
             Err(error) => {
                 SendOutcome { verdict: Verdict::Away, message: Some(error.to_string()), too_old: None }

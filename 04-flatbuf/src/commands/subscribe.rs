@@ -9,14 +9,14 @@ use flatbuf::limits::{Limits, Refusal};
 use flatbuf::pubsub::stream::{Heard, counted};
 use flatbuf::pubsub::subscriber::{MOST_REFUSED, SubscribeError, Subscriber, Told};
 use flatbuf::topic::Topic;
-use metrics::{Drain, FileSink, Options, Percentiles, Point, Recorder};
+use metrics::{Drain, FileSink, Options, Percentiles, Point, Recorder, Unstarted};
 use simnet::delay::Micros;
 use simnet::lab::{block_on, waiting};
 use simnet::local::address::remote_advice;
 use simnet::local::stop::Stop;
 use simnet::report::INVARIANT_VIOLATED;
 use simnet::text::{print_line, truncate, warn};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
@@ -72,15 +72,17 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
             "a publisher at {at}; next: start `flatbuf publish`, or pass its address{}",
             remote_advice(&at, "--host")
         );
+        // Whatever this thread does once it has subscribed delays the first samples.
+        let (recorder, unstarted) =
+            arguments.metrics.as_ref().map(|_| Recorder::unstarted(Options::default())).unzip();
+        let mut latencies = Latencies::default();
         let connect = Subscriber::connect(&at, limits, arguments.timeout.into());
         let mut subscriber = tokio::select! {
             connected = waiting::explain(wait, connect) => connected?,
             () = stop.requested() => return Ok(stop.status(ExitCode::SUCCESS)),
         };
-        let recording = arguments.metrics.as_deref().map(start_recorder).transpose()?;
         print_line(format_args!("subscribed to {at}"));
 
-        let mut latencies = Latencies::default();
         let mut unstamped = 0;
         let on_event = |event: Told<'_>| match event {
             Told::Sample { heard: Heard::End { .. }, topic, .. } => {
@@ -97,7 +99,7 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
                     Some(latency) => latencies.add(latency),
                     None => unstamped += 1,
                 }
-                if let Some((recorder, _)) = &recording {
+                if let Some(recorder) = &recorder {
                     recorder.point(delivery(&topic, latency).tag("subscriber", &name));
                 }
                 if !arguments.quiet {
@@ -109,11 +111,15 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
             }
             Told::Refused(why) => print_line(format_args!("rejected: {}", size_prefix::describe(why))),
         };
-        let result = tokio::select! {
-            result = subscriber.follow(now, on_event) => result.map(drop),
-            () = stop.requested() => Ok(()),
-            () = waiting::stdout_closed(), if recording.is_none() => Ok(()),
+        let following = async {
+            Ok(tokio::select! {
+                result = subscriber.follow(now, on_event) => result.map(drop),
+                () = stop.requested() => Ok(()),
+                () = waiting::stdout_closed(), if recorder.is_none() => Ok(()),
+            })
         };
+        let (drain, result) =
+            tokio::try_join!(start_recorder(arguments.metrics.clone(), unstarted), following)?;
 
         // Print the summary and flush the metrics even if the stream ended with an error or Ctrl-C.
         print_line(subscriber.stream);
@@ -123,7 +129,7 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
         }
 
         let mut status = ExitCode::SUCCESS;
-        if let Some((_, drain)) = recording {
+        if let Some(drain) = drain {
             let summary = spawn_blocking(|| drain.finish(METRICS_FLUSH_TIMEOUT)).await?;
             print_line(format_args!("metrics: {summary}"));
             // The user asked for a metrics file, so exit with an error if any measurement is missing from it.
@@ -145,10 +151,15 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
     })
 }
 
-/// Starts a metrics recorder that writes to `path`.
-fn start_recorder(path: &Path) -> Result<(Recorder, Drain)> {
-    let sink = FileSink::create(path).with_context(|| format!("could not write {}", path.display()))?;
-    Ok(Recorder::start(sink, Options::default()))
+/// Starts to empty a recorder into the file at `path`, if there is one. The file is opened on another thread, because
+/// truncating it can take longer than a sample's latency.
+async fn start_recorder(path: Option<PathBuf>, unstarted: Option<Unstarted>) -> Result<Option<Drain>> {
+    let (Some(path), Some(unstarted)) = (path, unstarted) else { return Ok(None) };
+    let start = move || {
+        let sink = FileSink::create(&path).with_context(|| format!("could not write {}", path.display()))?;
+        Ok(Some(unstarted.start(sink)))
+    };
+    spawn_blocking(start).await?
 }
 
 /// Converts a received sample and its latency to a data point for the metrics file. The point has the

@@ -243,6 +243,13 @@ impl NetworkArgs {
         )
     }
 
+    /// Says how to start a bootstrap node that `-i` and `-p` would reach.
+    fn start_advice(&self) -> String {
+        let listen = if is_local(&self.ipaddr) { "" } else { " --listen 0.0.0.0" };
+        let other_causes = remote_advice(&self.ipaddr, "--listen");
+        format!("start a node with kademlia bootstrap -c -p {}{listen}{other_causes}", self.port)
+    }
+
     /// Chooses a local address from which `seed` is reachable. An IPv6 socket can also reach IPv4 nodes.
     fn listen(&self, port: u16, seed: Option<SocketAddr>) -> SocketAddr {
         let all = match seed {
@@ -296,8 +303,10 @@ impl NetworkArgs {
             Ok(_) => Ok(Some(dht)),
             Err(error) => {
                 print_error(format_args!(
-                    "{error} at {}:{}; next: start a node with kademlia bootstrap -c -p {}",
-                    self.ipaddr, self.port, self.port
+                    "{error} at {}:{}; next: {}",
+                    self.ipaddr,
+                    self.port,
+                    self.start_advice()
                 ));
                 dht.stop().await?;
                 Ok(None)
@@ -447,11 +456,7 @@ async fn run_crawl(network_args: &NetworkArgs) -> anyhow::Result<ExitCode> {
     let network = crawl::crawl(listen, seed).await?;
     print_line(&network)?;
     if network.0.is_empty() {
-        print_error(format_args!(
-            "no node responded at {seed}; next: start a node with kademlia bootstrap -c -p {}{}",
-            seed.port(),
-            remote_advice(&network_args.ipaddr, "--listen")
-        ));
+        print_error(format_args!("no node responded at {seed}; next: {}", network_args.start_advice()));
     }
     if network.is_truncated() {
         print_error(format_args!(

@@ -1,7 +1,9 @@
 //! Checks that the `kademlia` program correctly implements the subcommands that every lab's program has.
 
 use kademlia::setup::Roles;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
+use simnet::lab::hand_calculation::{
+    FIVE_MS, Logged, assert_latencies, assert_outage, simulate, under_faults,
+};
 
 #[test]
 fn program_passes_the_shared_conformance_checks() {
@@ -21,8 +23,10 @@ fn measured_put_takes_three_round_trips_and_a_get_one() {
     assert_latencies(
         &report,
         &[
-            "Get to Done: 9 samples, median 10ms, longest 10ms",
-            "Put or Get to Done: 12 samples, median 10ms, longest 30ms",
+            "Attempt to Done: 6 samples, median 10ms, longest 10ms",
+            "Audit to Done: 3 samples, median 10ms, longest 10ms",
+            "Get to Done: 6 samples, median 10ms, longest 10ms",
+            "Put or Get to Done: 9 samples, median 10ms, longest 30ms",
             "Put to Done: 3 samples, median 30ms, longest 30ms",
         ],
     );
@@ -37,16 +41,12 @@ fn operations_add_up_under_faults() {
     let program = env!("CARGO_BIN_EXE_kademlia");
     let roles = "limit = '1m'\nroles = { nodes = 6, values = 10, lookups = 40 }";
     under_faults(program, roles, &["n2", "n3", "client"], &["n4", "client"], 300..1_500, |run| {
-        for request in ["Put", "Get"] {
-            let sent = run.report.messages.get(request).map_or(0, |sent| sent.count);
-            assert_eq!(run.count_if(|row| row.kind.starts_with(request)), sent, "{request}");
-        }
-        let stored = run.count_if(|row| row.kind == "Put to Done" && row.outcome == "ok");
-        assert_eq!(run.report.outcome["measures"]["stored"], stored);
-        if run.crashes("client") == 0 {
-            let last_failure_us =
-                run.rows.iter().filter(|row| row.outcome == "failed").filter_map(|row| row.end_us).max();
-            assert_eq!(last_failure_us, run.report.times.last_us.get("Unanswered").copied());
+        let measures = &run.report.outcome["measures"];
+        let count = |kind: &str| run.count_if(|row| row.kind == kind);
+        assert_eq!(measures["found"], run.count_if(|row| row.kind == "Get to Done" && row.outcome == "ok"));
+        // A restarted client begins its workload again.
+        if run.has_finished && run.crashes("client") == 0 {
+            assert_eq!([count("Put to Done"), count("Get to Done")], [10, 40], "a retry is no new row");
         }
     });
 }
@@ -68,4 +68,45 @@ fn measured_outage_has_its_known_length() {
     let outage_ms = start_ms..start_ms + 5_000;
 
     assert_outage(env!("CARGO_BIN_EXE_kademlia"), &roles, "client", outage_ms, interval_ms);
+}
+
+#[test]
+fn retried_lookup_includes_its_wait() {
+    // The client's requests are lost for 500 ms, and it retries after 2 s. An answered one takes 10 ms.
+    let experiment = "limit = '1m'\nroles = { nodes = 4, values = 1, lookups = 9, within = '10s' }\n\
+        faults = [{ fault = 'filter', message = 'Get', at = '3s', duration = '500ms' }]";
+
+    let times = simulate(env!("CARGO_BIN_EXE_kademlia"), &format!("{experiment}{FIVE_MS}")).times;
+
+    let lookups = times.latencies["Get to Done"];
+    assert_eq!((lookups.count, lookups.longest_us, times.operations.unwrap().failed), (9, 2_010_000, 0));
+    assert_eq!(
+        (times.latencies["Attempt to Done"].longest_us, times.omitted["Attempt to Done"]),
+        (10_000, 1)
+    );
+}
+
+#[test]
+fn lookup_that_misses_a_stored_value_has_failed() {
+    // Only one node has the value. Any other asks it in vain, because all of its `Found` replies are lost.
+    let experiment = "limit = '20s'\nroles = { nodes = 6, k = 1, alpha = 1, values = 1, lookups = 20, within = '5s' }\n\
+        faults = [{ fault = 'filter', message = 'Found', at = '0s' }]";
+
+    let run = Logged::of(env!("CARGO_BIN_EXE_kademlia"), &format!("{experiment}{FIVE_MS}"), false);
+
+    let found = run.report.outcome["measures"]["found"].as_u64().unwrap();
+    assert!(found < 20, "the fault should hide the value from some lookups");
+    assert_eq!(run.report.times.operations.unwrap().failed, 20 - found);
+}
+
+#[test]
+fn timeout_below_the_round_trip_causes_no_flood() {
+    // A round trip takes at least 120 ms, so every request times out.
+    let experiment = "limit = '60s'\nroles = { nodes = 12, patience = '100ms' }\n\
+        topology = { kind = 'linear', delay = '20ms' }";
+
+    let run = Logged::of(env!("CARGO_BIN_EXE_kademlia"), experiment, false);
+
+    let pings = run.report.messages["Ping"].count;
+    assert!(pings < 12 * 11 * 60, "{pings} pings are more than one per pair of nodes and second");
 }

@@ -130,7 +130,7 @@ impl Remote {
     }
 
     /// Returns the client's session, and opens one if it has none.
-    fn open_session(&mut self) -> Result<u64, String> {
+    pub(crate) fn open_session(&mut self) -> Result<u64, String> {
         if let Some(session) = self.session {
             return Ok(session);
         }

@@ -149,3 +149,13 @@ fn measured_outage_has_its_known_length() {
     let roles = "roles = { clients = 1, requests = 40 }";
     assert_outage(RAFT, roles, "c1", 1_002..2_002, 40);
 }
+
+#[test]
+fn refused_change_is_a_failed_operation() {
+    // The operator requests changes at random, of which the leader refuses some. The clients send nothing.
+    let report = simulate(RAFT, "roles = { changes = 10, clients = 0 }");
+
+    let counts = report.times.operations.unwrap();
+    assert!(counts.failed > 0 && counts.ok > 0, "{counts:?}");
+    assert_eq!(report.times.latencies["Asked to Answered"].count, counts.ok);
+}

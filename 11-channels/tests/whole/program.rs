@@ -2,7 +2,9 @@
 
 use channels::setup::Roles;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
+use simnet::lab::hand_calculation::{
+    FIVE_MS, Logged, assert_latencies, assert_outage, simulate, under_faults,
+};
 
 #[test]
 fn program_passes_the_conformance_test() {
@@ -38,4 +40,17 @@ fn measured_outage_has_its_known_length() {
     // The sender sends every 50 ms.
     let roles = "roles = { receivers = 1, jobs = 40 }";
     assert_outage(env!("CARGO_BIN_EXE_channels"), roles, "n1", 1_002..1_802, 50);
+}
+
+#[test]
+fn job_with_an_unknown_outcome_is_not_settled_successfully() {
+    // The only receiver is cut off for good, so its sender never learns the fate of the jobs that it sends next.
+    let experiment =
+        "roles = { receivers = 1, jobs = 30 }\nfaults = [{ fault = 'isolate', node = 'n3', at = '1s' }]";
+
+    let run = Logged::of(env!("CARGO_BIN_EXE_channels"), &format!("{experiment}{FIVE_MS}"), false);
+
+    let count = |kind: &str, outcome: &str| run.count_if(|row| row.kind == kind && row.outcome == outcome);
+    assert!(count("Sent to Settled", "failed") > 0, "{:?}", run.report.outcome);
+    assert!(count("Sent to Settled", "ok") <= count("Sent to Received", "ok"));
 }

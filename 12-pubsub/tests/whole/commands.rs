@@ -118,3 +118,30 @@ fn measured_outage_has_its_known_length() {
     let roles = "roles = { publishers = 1, subscribers = 3, samples = 100, way = 'direct', contract = 'none', lease = '3s' }";
     assert_outage(env!("CARGO_BIN_EXE_pubsub"), roles, "pub1", 502..1_502, 20);
 }
+
+#[test]
+fn every_directory_delivers_every_sample_on_a_slow_line() {
+    for directory in ["central", "chord", "kademlia", "coordination"] {
+        let experiment =
+            format!("roles.directory = '{directory}'\ntopology = {{ kind = 'linear', delay = '20ms' }}");
+
+        let report = simulate(env!("CARGO_BIN_EXE_pubsub"), &experiment);
+
+        // The 20 samples of the weaker publisher are skipped.
+        let counts = report.times.operations.unwrap();
+        assert_eq!([counts.ok, counts.failed, counts.pending, counts.skipped], [20, 0, 0, 20], "{directory}");
+    }
+}
+
+#[test]
+fn run_without_a_delivery_has_no_latency() {
+    let roles =
+        "roles = { publishers = 1, contract = 'none', directory = 'chord', every = '1ms', begins = '0s' }";
+
+    let report = simulate(env!("CARGO_BIN_EXE_pubsub"), roles);
+
+    for key in ["p50_us", "p90_us", "p99_us", "max_us", "takeover_us"] {
+        assert_eq!(report.outcome[key], Value::Null, "{key}");
+    }
+    assert_eq!(report.times.operations.unwrap().failed, 20);
+}

@@ -110,6 +110,7 @@ const FOR_EXPERIMENTERS: &[&str] = &[
     "docs/experiments/faults.md",
     "docs/experiments/studies.md",
     "docs/experiments/figures.md",
+    "docs/experiments/timeouts.md",
     "docs/experiments/notes.md",
     "docs/experiments/topologies.md",
     "docs/experiments/programs.md",

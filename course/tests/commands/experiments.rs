@@ -642,7 +642,7 @@ fn imported_topology_keeps_its_nodes_at_their_sites_in_larger_and_smaller_cluste
     assert_eq!(pins[1], json!({"ams": ["a1"], "ber": ["a2"], "cai": ["l1"], "del": ["c1"]}));
 
     let result = course.run("run 01 --experiment net/experiment.toml --sweep placement.first=ams,ber");
-    assert!(result.stdout.contains("placement.first has no effect"), "{}", result.stdout);
+    result.expect_usage_error(&["placement.first cannot be swept", "every node is pinned"]);
 }
 
 #[test]
@@ -805,12 +805,16 @@ fn notes_of_runs_reach_the_text_the_json_and_each_caption_also_from_a_csv_file()
 }
 
 #[test]
-fn sweep_warns_of_a_key_that_has_no_effect() {
+fn overridden_sweep_is_refused_and_a_partly_overridden_one_warns() {
     let course = Course::new();
     let links = "[{ link = 'a-s1', delay = '1ms' }, { link = 'b-s1', delay = '1ms', loss = '1%' }]";
     course.course.write("e.toml", &format!("[topology]\nkind = 'custom'\nlinks = {links}\n"));
+
+    let overridden = course.run("run 01 --experiment e.toml --sweep topology.delay=1ms,2ms");
+
+    overridden.expect_usage_error(&["topology.delay cannot be swept", "every link has its own delay"]);
     for (sweep, warning) in [
-        ("topology.delay=1ms,2ms", "topology.delay has no effect, because every link has its own delay"),
+        ("topology.delay=2ms", "topology.delay has no effect, because every link has its own delay"),
         (
             "topology.loss=1%,2%",
             "topology.loss does not affect the links that have their own loss, such as b-s1",

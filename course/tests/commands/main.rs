@@ -40,6 +40,7 @@ mod student;
 mod systems;
 mod tasks_and_parts;
 mod teaching_material;
+mod timeouts;
 mod upgrade;
 mod usage_errors;
 mod user_settings;

@@ -10,14 +10,18 @@ const EXPERIMENT: &str = "01-zmq/experiments/shapes.toml";
 const FIGURE: &str = "01-zmq/experiments/shapes.svg";
 
 /// Runs the tool in this repository, with the words of `line` and then `more`.
-fn course(line: &str, more: &[&str]) -> CommandOutput {
+pub(crate) fn course(line: &str, more: &[&str]) -> CommandOutput {
     let arguments: Vec<&str> = line.split_whitespace().chain(more.iter().copied()).collect();
     let mut command = fixture::command(Path::new(ROOT), &arguments);
-    let package = if arguments[1] == "07" { "lab-paxos" } else { "lab-zmq" };
+    let package = match arguments[1] {
+        "07" => "lab-paxos",
+        "12" => "lab-pubsub",
+        _ => "lab-zmq",
+    };
     fixture::output_of(command.env("COURSE_PROGRAM", simnet::test_kit::cargo_build(&["-p", package])))
 }
 
-fn report(line: &str, more: &[&str]) -> Value {
+pub(crate) fn report(line: &str, more: &[&str]) -> Value {
     serde_json::from_str(&course(line, &[more, &["--json"]].concat()).expect(0, &[]).stdout).unwrap()
 }
 
@@ -83,13 +87,15 @@ fn run_that_ends_before_its_fault_meets_no_bound() {
     let fault = "faults = [{ fault = 'crash', node = 'a1', at = '5s' }]";
     let cut = "topology = { delay = '1ms', cuts = [{ link = 'h1-s1', at = '5s' }] }";
 
-    for late in [fault, cut] {
+    let lossy = format!("{fault}\nnetwork.loss = '1%'");
+    let second = "faults = [{ fault = 'crash', node = 'a2', at = '1ms' }, { fault = 'crash', node = 'a1', at = '5s' }]";
+
+    for late in [fault, cut, &lossy, second] {
         fs::write(&file, format!("{late}\nhold = {{ messages = '..1000' }}")).unwrap();
-        course("run 07 --runs 2 --experiment", &[path])
-            .expect(1, &["2 of 2 runs injected none of the faults"]);
+        course("run 07 --runs 2 --experiment", &[path]).expect(1, &["2 of 2 runs skipped a fault"]);
     }
     fs::write(&file, format!("{fault}\nhold = {{ messages = '..1000' }}")).unwrap();
-    course("run 07 --experiment", &[path]).expect(1, &["bound not met: the run injected none of the faults"]);
+    course("run 07 --experiment", &[path]).expect(1, &["bound not met: the run skipped a fault"]);
     course("run 07 --sweep faults[0].at=1ms --experiment", &[path]).expect(0, &["bound met"]);
 }
 

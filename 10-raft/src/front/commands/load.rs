@@ -72,6 +72,8 @@ impl Load {
 
 /// Performs one client's writes, one at a time, and returns the latency of each in microseconds.
 fn time_writes(remote: &mut Remote, client: u16, writes: u32, value: &str) -> Result<Vec<u64>, String> {
+    // The first write would otherwise also find the leader and open the session, and that would be the tail latency.
+    remote.open_session()?;
     let mut latencies_us = Vec::new();
     for number in 0..writes {
         let key = format!("load/{client}/{}", number % 100);

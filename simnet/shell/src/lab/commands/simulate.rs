@@ -120,7 +120,7 @@ fn median(mut values: Vec<u64>) -> u64 {
 fn campaign(protocol: &Protocol, id: &TestId, arguments: &Arguments, threads: Option<u16>) -> (Report, u64) {
     let Arguments { seeds, shard, .. } = *arguments;
     let style =
-        ProgressStyle::with_template("{bar:40} {human_pos} of {human_len} seeds, {per_sec}, {eta} left");
+        ProgressStyle::with_template("{bar:40} {human_pos} of {human_len} seeds, {per_sec:0}, {eta} left");
     let bar = ProgressBar::new(shard.len(seeds)).with_style(style.expect("the template is valid"));
     bar.enable_steady_tick(Duration::from_millis(200));
     let progress = |done: u64, _total: u64| {

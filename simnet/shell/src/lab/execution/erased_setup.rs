@@ -70,7 +70,7 @@ pub(crate) trait ErasedSetup: Sync {
     fn timers(&self) -> Vec<(&'static str, Micros)>;
     /// Returns a copy of the setup whose timers are `factor` times as long.
     fn with_timers_scaled(&self, factor: u32) -> Box<dyn ErasedSetup>;
-    fn defaults_with_scaled_timers(&self) -> Vec<(&'static str, Micros)>;
+    fn derived_defaults(&self, timeout_factor: u32) -> Vec<(&'static str, Micros)>;
     /// Returns whether the protocol defines [`Setup::LEADS`].
     fn has_leader(&self) -> bool;
     fn clients(&self) -> Vec<NodeId>;
@@ -188,8 +188,8 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         erased(setup)
     }
 
-    fn defaults_with_scaled_timers(&self) -> Vec<(&'static str, Micros)> {
-        self.0.defaults_with_scaled_timers()
+    fn derived_defaults(&self, timeout_factor: u32) -> Vec<(&'static str, Micros)> {
+        self.0.derived_defaults(timeout_factor)
     }
 
     fn has_leader(&self) -> bool {

@@ -37,26 +37,24 @@ pub(crate) fn scale(setup: Box<dyn ErasedSetup>, keys: &Keys, round_trip: Micros
         }
     };
 
-    let mut timeouts = Timeouts { factor, needed_factor, stated_timers, scaled: BTreeMap::new() };
-    if factor == 1 {
-        return Ok(Scaled { setup, timeouts, note });
+    let mut setup = if factor > 1 { setup.with_timers_scaled(factor) } else { setup };
+    let mut derived = BTreeMap::from_iter(setup.derived_defaults(factor));
+    derived.retain(|key, _| stated_timers.is_empty() && !keys.has(&role(key)));
+    if !derived.is_empty() {
+        setup = setup.with_changes(Some(&serde_json::to_string(&derived)?))?;
     }
-
-    let setup = setup.with_timers_scaled(factor);
-    let mut defaults = BTreeMap::from_iter(setup.defaults_with_scaled_timers());
-    defaults.retain(|key, _| !keys.has(&role(key)));
-    let setup = setup.with_changes(Some(&serde_json::to_string(&defaults)?))?;
     setup.check().map_err(|error| {
         anyhow!("with the timeout factor {factor}, {error}; next: set a smaller `{TIMEOUT_FACTOR}`")
     })?;
 
-    for (key, value) in setup.timers().into_iter().chain(defaults) {
-        timeouts.scaled.insert(role(key), value);
+    let mut scaled: BTreeMap<_, _> = derived.into_iter().map(|(key, value)| (role(key), value)).collect();
+    if factor > 1 {
+        scaled.extend(setup.timers().into_iter().map(|(key, value)| (role(key), value)));
+        if !keys.has("limit") {
+            scaled.insert("limit".to_string(), timeouts::default_limit(factor));
+        }
     }
-    if !keys.has("limit") {
-        timeouts.scaled.insert("limit".to_string(), timeouts::default_limit(factor));
-    }
-    Ok(Scaled { setup, timeouts, note })
+    Ok(Scaled { setup, timeouts: Timeouts { factor, needed_factor, stated_timers, scaled }, note })
 }
 
 fn role(key: &str) -> String {

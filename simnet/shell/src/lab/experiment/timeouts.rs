@@ -33,7 +33,7 @@ pub struct Timeouts {
     pub needed_factor: u32,
     /// The keys of the timers that the experiment sets, such as `roles.election`.
     pub stated_timers: Vec<String>,
-    /// The value of each key that a factor above 1 has changed.
+    /// The value of each key that the factor has changed, or whose default follows from a timer.
     #[serde(rename = "scaled_keys")]
     pub scaled: BTreeMap<String, Micros>,
 }

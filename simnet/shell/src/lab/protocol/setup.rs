@@ -72,9 +72,10 @@ pub trait Setup:
         Vec::new()
     }
 
-    /// Returns the keys of `[roles]` that have another default if the `timeout_factor` exceeds 1, with those defaults.
-    /// The timers of `self` are already scaled.
-    fn defaults_with_scaled_timers(&self) -> Vec<(&'static str, Micros)> {
+    /// Returns the keys of `[roles]` whose defaults depend on the timers, with those defaults. They apply to an
+    /// experiment that sets no timer. The timers of `self` are already multiplied by `timeout_factor`.
+    fn derived_defaults(&self, timeout_factor: u32) -> Vec<(&'static str, Micros)> {
+        let _ = timeout_factor;
         Vec::new()
     }
 

@@ -149,7 +149,9 @@ fn facts_table(outcome: &Outcome, verdict: &str) -> String {
         facts.add_rows(outages(&outcome.times));
     }
     facts.add_row(["nodes".to_owned(), names(&outcome.nodes)]);
-    if let Some(factor @ 2..) = outcome.timeout_factor {
+    if let Some(factor) = outcome.timeout_factor
+        && (factor > 1 || !outcome.scaled_keys.is_empty())
+    {
         let mut text = factor.to_string();
         for (key, value) in &outcome.scaled_keys {
             text += &format!("\n{key} = {value}");

@@ -66,7 +66,7 @@ pub struct Outcome {
     pub notes: Vec<String>,
     /// The factor by which the lab's timers were multiplied, if it has any.
     pub timeout_factor: Option<u32>,
-    /// The value of each key that this factor has changed.
+    /// The value of each key that this factor has changed, or whose default follows from a timer.
     #[serde(default)]
     pub scaled_keys: BTreeMap<String, Micros>,
     /// The messages sent, by message type.

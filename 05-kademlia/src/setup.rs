@@ -399,7 +399,10 @@ impl Setup for Roles {
         let requests = puts.iter().map(|(_, steps)| steps.len() as u64).sum();
         let mean_hops = mean(hop_counts.iter().sum(), hop_counts.len());
         let max_hops = hop_counts.iter().max();
-        let hops_text = max_hops.map(|max| format!("{mean_hops}, at most {max}"));
+        let hops_text = match max_hops {
+            Some(max) => format!("{mean_hops}, at most {max}"),
+            None => mean_hops,
+        };
         let measures = facts([
             ("stored", json!(stored)),
             ("copies", quotient(copies, stored as u64)),

@@ -158,12 +158,7 @@ impl fmt::Display for Roles {
 
 /// Returns whether a client's program has finished, or the client has crashed for good.
 fn has_ended(client: NodeId, progress: &Progress<'_, Node>) -> bool {
-    if progress.is_up(client) {
-        progress.count_since_start(client, |output| *output == Output::Done) > 0
-    } else {
-        // A client that is down without any output has not started yet.
-        progress.count_of(client) > 0
-    }
+    progress.has_crashed(client) || progress.count_since_start(client, |output| *output == Output::Done) > 0
 }
 
 impl Setup for Roles {

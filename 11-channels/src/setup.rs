@@ -148,7 +148,7 @@ impl Roles {
 
     /// Returns whether each job of the sending `node` has an outcome. A node that has crashed need not finish.
     fn has_all_outcomes(&self, progress: &Progress<'_, Node>, node: NodeId) -> bool {
-        if !progress.is_up(node) && progress.count_of(node) > 0 {
+        if progress.has_crashed(node) {
             return true;
         }
         progress.count_since_start(node, |output| matches!(output, Output::Settled(..))) >= self.jobs as usize

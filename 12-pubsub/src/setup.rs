@@ -196,10 +196,10 @@ impl Setup for Roles {
         vec![("lease", &mut self.lease), ("election", &mut self.election), ("look", &mut self.look)]
     }
 
-    /// Delays the first sample until the discovery is over, except with the central directory on a fast network.
-    /// Otherwise the discovery could outlast the whole workload.
-    fn derived_defaults(&self, timeout_factor: u32) -> Vec<(&'static str, Micros)> {
-        if timeout_factor == 1 && self.directory == Kind::Central {
+    /// Delays the first sample until the discovery is over, which could otherwise outlast the whole workload. The
+    /// workload is not moved if the user has timed another event against it.
+    fn derived_defaults(&self, is_stated: &dyn Fn(&str) -> bool) -> Vec<(&'static str, Micros)> {
+        if ["faults", "topology.cuts", "roles.late"].into_iter().any(is_stated) {
             return Vec::new();
         }
         vec![("begins", Micros(self.lease.0.saturating_mul(DISCOVERY_LEASES)))]
@@ -382,8 +382,8 @@ impl Setup for Roles {
         for (publisher_index, publisher) in (0..).zip(self.publishers()) {
             for (subscriber_index, subscriber) in (0..).zip(self.subscribers()) {
                 if self.topic(publisher_index) != self.topic(subscriber_index)
-                    || has_crashed(progress, publisher)
-                    || has_crashed(progress, subscriber)
+                    || progress.has_crashed(publisher)
+                    || progress.has_crashed(subscriber)
                 {
                     continue;
                 }
@@ -426,11 +426,6 @@ impl Setup for Roles {
             ..Bounds::default()
         }
     }
-}
-
-/// Returns whether `node` has run before and is down now.
-fn has_crashed(progress: &Progress<'_, Node>, node: NodeId) -> bool {
-    !progress.is_up(node) && progress.count_of(node) > 0
 }
 
 /// Returns whether the publisher `from` and the subscriber `to` have both reported that they are incompatible.

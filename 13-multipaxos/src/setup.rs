@@ -313,9 +313,10 @@ impl<D: Design> Setup for Lab<D> {
         let finished = progress.fold(|finished: &mut BTreeMap<NodeId, bool>, timed| {
             finished.insert(timed.node, timed.output == Output::Finished);
         });
-        self.roles.client_ids().into_iter().all(|client| {
-            finished.get(&client).is_some_and(|&has_finished| has_finished || !progress.is_up(client))
-        })
+        self.roles
+            .client_ids()
+            .into_iter()
+            .all(|client| finished.get(&client) == Some(&true) || progress.has_crashed(client))
     }
 
     fn judge(&self, outputs: &Outputs<Self>) -> Judgement {

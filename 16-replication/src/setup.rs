@@ -168,9 +168,10 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
         let finished = progress.fold(|finished: &mut BTreeMap<NodeId, bool>, timed| {
             finished.insert(timed.node, timed.output == Output::Finished);
         });
-        self.0.client_ids().into_iter().all(|client| {
-            finished.get(&client).is_some_and(|&has_finished| has_finished || !progress.is_up(client))
-        })
+        self.0
+            .client_ids()
+            .into_iter()
+            .all(|client| finished.get(&client) == Some(&true) || progress.has_crashed(client))
     }
 
     /// Only `quorum` orders its writes by the clients' clocks.

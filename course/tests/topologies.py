@@ -67,9 +67,6 @@ class Cell:
 KNOWN_FAILURES = {
     Cell("multipaxos", "", SHAPES[2], "50ms", "0%"),
     Cell("multipaxos", "", SHAPES[2], "50ms", "1%"),
-    Cell("pubsub", "", SHAPES[0], "1ms", "1%"),
-    Cell("pubsub", "roles.way = 'direct'", SHAPES[0], "5ms", "1%"),
-    Cell("pubsub", "roles.way = 'direct'", SHAPES[1], "5ms", "1%"),
 }
 
 

@@ -223,14 +223,26 @@ pub struct Sinks {
 
 /// The recorders of [`Sinks`] that are not open yet.
 pub struct Queues {
-    file: Option<(Recorder, Unstarted)>,
-    database: Option<(Recorder, Unstarted)>,
+    file: Option<Queue>,
+    database: Option<Queue>,
+}
+
+struct Queue {
+    recorder: Recorder,
+    unstarted: Unstarted,
+}
+
+impl Queue {
+    fn new(options: Options) -> Self {
+        let (recorder, unstarted) = Recorder::unstarted(options);
+        Queue { recorder, unstarted }
+    }
 }
 
 impl Queues {
     /// Returns the recorders, which already accept points.
     pub fn recorders(&self) -> Vec<Recorder> {
-        self.file.iter().chain(&self.database).map(|(recorder, _)| recorder.clone()).collect()
+        self.file.iter().chain(&self.database).map(|queue| queue.recorder.clone()).collect()
     }
 }
 
@@ -310,10 +322,10 @@ impl Sinks {
         let options = Options { capacity: self.capacity as usize, ..Options::default() };
         let mut queues = Queues { file: None, database: None };
         if self.file.is_some() {
-            queues.file = Some(Recorder::unstarted(options));
+            queues.file = Some(Queue::new(options));
         }
         if self.database.url.is_some() {
-            queues.database = Some(Recorder::unstarted(options));
+            queues.database = Some(Queue::new(options));
         }
         queues
     }
@@ -322,7 +334,7 @@ impl Sinks {
     /// given.
     pub fn start(&self, program: &str, queues: Queues) -> Result<Recorders> {
         let mut recorders = Vec::new();
-        if let (Some(path), Some((recorder, unstarted))) = (&self.file, queues.file) {
+        if let (Some(path), Some(Queue { recorder, unstarted })) = (&self.file, queues.file) {
             let sink = if self.append { FileSink::append(path)? } else { FileSink::create(path)? };
             let name = path.display().to_string();
             let cut = sink.cut();
@@ -333,7 +345,9 @@ impl Sinks {
             recorders.push(Recording { name, recorder, drain, database: None });
         }
 
-        if let (Some(target), Some((recorder, unstarted))) = (self.database.target()?, queues.database) {
+        if let (Some(target), Some(Queue { recorder, unstarted })) =
+            (self.database.target()?, queues.database)
+        {
             let name = target.address.to_string();
             let spool = self.spool(program);
             let sink = InfluxSink::start(target, self.sending.options(spool.clone()))?;

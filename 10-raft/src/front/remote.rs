@@ -130,7 +130,10 @@ impl Remote {
     }
 
     /// Returns the client's session, and opens one if it has none.
-    pub(crate) fn open_session(&mut self) -> Result<u64, String> {
+    ///
+    /// # Errors
+    /// Fails if no leader replies in time.
+    pub fn open_session(&mut self) -> Result<u64, String> {
         if let Some(session) = self.session {
             return Ok(session);
         }

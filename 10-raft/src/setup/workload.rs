@@ -19,8 +19,7 @@ impl Roles {
 
     /// Returns whether `client` has a reply to each of its tasks, or has crashed.
     pub(super) fn is_client_done(&self, client: NodeId, progress: &Progress<'_, Node<Store>>) -> bool {
-        let has_crashed = !progress.is_up(client) && progress.count_of(client) > 0;
-        if has_crashed {
+        if progress.has_crashed(client) {
             return true;
         }
         let is_operator = client.0 == self.members + self.spares + self.clients;

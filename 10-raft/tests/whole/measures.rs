@@ -159,3 +159,12 @@ fn refused_change_is_a_failed_operation() {
     assert!(counts.failed > 0 && counts.ok > 0, "{counts:?}");
     assert_eq!(report.times.latencies["Asked to Answered"].count, counts.ok);
 }
+
+#[test]
+fn run_ends_without_a_client_that_was_killed_before_its_start() {
+    let experiment = "faults = [{ fault = 'crash', node = 'c1', at = '0s' }]";
+
+    let output = run_locally(Command::new(RAFT).args(["run", "--json"]), experiment);
+
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+}

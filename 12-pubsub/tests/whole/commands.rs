@@ -3,7 +3,9 @@
 use pubsub::Roles;
 use serde_json::{Value, json};
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
+use simnet::lab::hand_calculation::{
+    FIVE_MS, Logged, assert_latencies, assert_outage, simulate, under_faults,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
@@ -122,14 +124,14 @@ fn measured_outage_has_its_known_length() {
 #[test]
 fn every_directory_delivers_every_sample_on_a_slow_line() {
     for directory in ["central", "chord", "kademlia", "coordination"] {
-        let experiment =
-            format!("roles.directory = '{directory}'\ntopology = {{ kind = 'linear', delay = '20ms' }}");
+        let roles = format!("roles = {{ directory = '{directory}', contract = 'none' }}");
+        let experiment = format!("{roles}\ntopology = {{ kind = 'linear', delay = '20ms' }}");
 
         let report = simulate(env!("CARGO_BIN_EXE_pubsub"), &experiment);
 
-        // The 20 samples of the weaker publisher are skipped.
+        // Each of the 2 publishers sends 20 samples, and no history could replace a lost one.
         let counts = report.times.operations.unwrap();
-        assert_eq!([counts.ok, counts.failed, counts.pending, counts.skipped], [20, 0, 0, 20], "{directory}");
+        assert_eq!([counts.ok, counts.failed, counts.pending, counts.skipped], [40, 0, 0, 0], "{directory}");
     }
 }
 
@@ -144,4 +146,14 @@ fn run_without_a_delivery_has_no_latency() {
         assert_eq!(report.outcome[key], Value::Null, "{key}");
     }
     assert_eq!(report.times.operations.unwrap().failed, 20);
+}
+
+#[test]
+fn default_start_waits_for_the_discovery_unless_a_fault_is_timed_against_it() {
+    let first_sample_us =
+        |experiment: &str| Logged::of(env!("CARGO_BIN_EXE_pubsub"), experiment, true).rows[0].start_us;
+    let fault = "faults = [{ fault = 'crash', node = 'b1', at = '200ms' }]";
+
+    // A lease is 300 ms, and the first sample follows 20 ms after the start.
+    assert_eq!([first_sample_us(""), first_sample_us(fault)], [5 * 300_000 + 20_000, 20_000]);
 }

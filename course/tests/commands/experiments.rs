@@ -584,10 +584,15 @@ fn generated_experiment_has_no_key_that_its_topology_replaces() {
         .course
         .write("01-counter/experiments/default.toml", "[network]\ndelay = '5ms'\nfifo = true\nloss = '1%'\n");
 
-    course.run("topo 01 -t single,2 --out net").expect(0, &["in force in addition to the links: `network`"]);
+    let network =
+        || course.course.read("net/experiment.toml").parse::<toml::Table>().unwrap().remove("network");
 
-    let experiment: toml::Table = course.course.read("net/experiment.toml").parse().unwrap();
-    assert_eq!(json!(experiment["network"]), json!({"loss": "1%"}));
+    course.run("topo 01 -t single,2 --out net").expect(0, &[]);
+    assert_eq!(network(), None);
+
+    let named = course.run("topo 01 -t single,2 --out net --experiment 01-counter/experiments/default.toml");
+    named.expect(0, &["in force in addition to the links: `network`"]);
+    assert_eq!(json!(network()), json!({"fifo": true, "loss": "1%"}));
 }
 
 #[test]
@@ -642,7 +647,7 @@ fn imported_topology_keeps_its_nodes_at_their_sites_in_larger_and_smaller_cluste
     assert_eq!(pins[1], json!({"ams": ["a1"], "ber": ["a2"], "cai": ["l1"], "del": ["c1"]}));
 
     let result = course.run("run 01 --experiment net/experiment.toml --sweep placement.first=ams,ber");
-    result.expect_usage_error(&["placement.first cannot be swept", "every node is pinned"]);
+    result.expect_usage_error(&["placement.first has no effect", "every node is pinned"]);
 }
 
 #[test]
@@ -812,7 +817,7 @@ fn overridden_sweep_is_refused_and_a_partly_overridden_one_warns() {
 
     let overridden = course.run("run 01 --experiment e.toml --sweep topology.delay=1ms,2ms");
 
-    overridden.expect_usage_error(&["topology.delay cannot be swept", "every link has its own delay"]);
+    overridden.expect_usage_error(&["would measure only noise", "every link has its own delay"]);
     for (sweep, warning) in [
         ("topology.delay=2ms", "topology.delay has no effect, because every link has its own delay"),
         (

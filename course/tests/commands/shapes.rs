@@ -16,6 +16,7 @@ pub(crate) fn course(line: &str, more: &[&str]) -> CommandOutput {
     let package = match arguments[1] {
         "07" => "lab-paxos",
         "12" => "lab-pubsub",
+        "14" => "lab-shards",
         _ => "lab-zmq",
     };
     fixture::output_of(command.env("COURSE_PROGRAM", simnet::test_kit::cargo_build(&["-p", package])))
@@ -167,8 +168,9 @@ fn wrong_guesses_get_the_right_spelling() {
 #[test]
 fn idle_fault_fails_only_an_experiment_that_the_user_names() {
     let named = ["--experiment", "07-paxos/experiments/default.toml"];
-    course("run 07 --topo linear --seed 3 --json", &[]).expect(0, &["had no effect"]);
-    course("run 07 --topo linear --seed 3 --json", &named).expect(1, &["no effect from"]);
+    // The partition is over before the first request has reached a proposer.
+    course("run 07 --link tc,delay=50ms --json", &[]).expect(0, &["had no effect"]);
+    course("run 07 --link tc,delay=50ms --json", &named).expect(1, &["no effect from"]);
 
     let out = tempfile::tempdir().unwrap();
     for (flags, has_faults) in [(&[][..], false), (&named[..], true)] {

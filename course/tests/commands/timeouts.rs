@@ -1,4 +1,4 @@
-//! Tests the timeout factor, and what a chosen network keeps of a default experiment, with the real labs 07 and 12.
+//! Tests the timeout factor, and what a chosen network keeps of a default experiment, with real labs.
 
 use crate::shapes::{course, report};
 use serde_json::{Value, json};
@@ -199,4 +199,25 @@ fn table_shows_samples_that_were_lost_before_the_join() {
     let row =
         table.expect(0, &["failed", "roles.begins"]).stdout.lines().find(|line| line.contains("1 of 1"));
     assert_eq!(Vec::from_iter(row.unwrap().split_whitespace()), ["1", "of", "1", "not", "reached", "20"]);
+}
+
+#[test]
+fn swept_factor_scales_the_labs_own_timers() {
+    let files = Files::new();
+
+    course("run 07 --link tc,delay=50ms --sweep timeout_factor=1,7 --csv", &[&files.path("runs.csv")])
+        .expect(0, &[]);
+
+    assert_eq!(files.column("timeout_factor").unwrap(), ["1", "7"]);
+    assert_eq!(files.column("roles.resend"), None);
+}
+
+#[test]
+fn sweep_of_a_role_that_another_overrides_is_refused() {
+    let files = Files::new();
+    let file = files.experiment("roles.load = { rate = 5, seconds = 1 }");
+
+    let study = course("run 14 --sweep roles.transactions=1,2 --experiment", &[&file]);
+
+    study.expect_usage_error(&["roles.transactions cannot be swept", "roles.load takes precedence"]);
 }

@@ -50,7 +50,7 @@ pub fn prepare(
                 continue;
             };
             if is_total && values.len() > 1 {
-                bail!("{key} cannot be swept: {warning}");
+                bail!("this sweep would measure only noise: {warning}");
             }
             warnings.insert(warning);
         }

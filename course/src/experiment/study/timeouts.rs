@@ -21,12 +21,12 @@ use std::path::Path;
 pub struct CommonFactor {
     /// The factor that each combination would get in a study of its own.
     pub needed: Vec<u32>,
-    /// The base experiment with the study's factor, unless the combinations have that factor already.
+    /// The base experiment with the study's timeouts, or `None` if the combinations need no change.
     pub base: Option<Map<String, Value>>,
 }
 
 /// Chooses the factor of the `combinations` of `base`: that of the `saved` rows, or else the largest that one of them
-/// needs. If the user has stated the factor, the experiment stays as it is.
+/// needs. A factor that the user has stated or swept stays.
 pub fn common_factor(
     request: &Request,
     program: &Path,
@@ -35,7 +35,7 @@ pub fn common_factor(
     combinations: &[Combination],
     saved: &[Row],
 ) -> Result<CommonFactor> {
-    if base.contains_key(TIMEOUT_FACTOR) || is_swept(sweeps, TIMEOUT_FACTOR) {
+    if base.contains_key(TIMEOUT_FACTOR) {
         return Ok(CommonFactor { needed: Vec::new(), base: None });
     }
     let mut all = Vec::new();
@@ -46,6 +46,15 @@ pub fn common_factor(
     let is_default_file = request.args.experiment.is_none();
     let timers: Vec<String> = all.iter().flat_map(|timeouts| timeouts.stated_timers.clone()).collect();
     let has_users_timer = timers.iter().any(|timer| !is_default_file || is_swept(sweeps, timer));
+    let mut base = base.clone();
+    if is_swept(sweeps, TIMEOUT_FACTOR) {
+        if is_default_file && !has_users_timer {
+            let largest = all.iter().map(|timeouts| timeouts.factor).max().unwrap_or(1);
+            default_experiment::remove_timers(&mut base, &timers, largest);
+        }
+        return Ok(CommonFactor { needed: Vec::new(), base: Some(base) });
+    }
+
     let needed: Vec<u32> =
         all.iter().map(|timeouts| if has_users_timer { 1 } else { timeouts.needed_factor }).collect();
     let factor = match saved.first() {
@@ -56,7 +65,6 @@ pub fn common_factor(
         return Ok(CommonFactor { needed, base: None });
     }
 
-    let mut base = base.clone();
     if is_default_file {
         default_experiment::remove_timers(&mut base, &timers, factor);
     }

@@ -175,11 +175,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let mut timeouts = None;
     if let Some(lab) = &lab {
         // The timeouts depend on the placement, which is complete only now.
-        remove_default_timers(
-            args,
-            &list_nodes(args, workspace, lab, &mut experiment)?.timeouts,
-            &mut experiment,
-        )?;
+        let list = list_nodes(args, workspace, lab, &mut experiment)?;
+        remove_default_timers(args, &list.timeouts, &mut experiment)?;
         timeouts = Some(list_nodes(args, workspace, lab, &mut experiment)?.timeouts);
     }
     let omitted_claims = claims::remove_stale(&mut experiment, old_topology, &placed);

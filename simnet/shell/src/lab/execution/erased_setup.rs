@@ -36,8 +36,9 @@ use simnet_core::delay::Micros;
 use simnet_core::monitor::Judgement;
 use simnet_core::sim::{Run, TimedOutput};
 use simnet_core::topology::Placed;
-use simnet_core::trace::{Event, Trace};
+use simnet_core::trace::{Event, Kind, Trace};
 use simnet_core::{Names, NodeId, Tally, Time};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,7 +71,7 @@ pub(crate) trait ErasedSetup: Sync {
     fn timers(&self) -> Vec<(&'static str, Micros)>;
     /// Returns a copy of the setup whose timers are `factor` times as long.
     fn with_timers_scaled(&self, factor: u32) -> Box<dyn ErasedSetup>;
-    fn derived_defaults(&self, timeout_factor: u32) -> Vec<(&'static str, Micros)>;
+    fn derived_defaults(&self, is_stated: &dyn Fn(&str) -> bool) -> Vec<(&'static str, Micros)>;
     /// Returns whether the protocol defines [`Setup::LEADS`].
     fn has_leader(&self) -> bool;
     fn clients(&self) -> Vec<NodeId>;
@@ -125,6 +126,14 @@ pub(crate) trait ErasedSetup: Sync {
 /// Wraps `setup` in a trait object.
 pub(crate) fn erased(setup: impl Setup) -> Box<dyn ErasedSetup> {
     Box::new(Typed(setup))
+}
+
+/// Returns the nodes that have crashed in `trace`.
+fn killed_nodes(trace: &Trace) -> BTreeSet<NodeId> {
+    let crashes = trace.events.iter().filter(|event| event.kind == Kind::Crash);
+    let names: BTreeSet<_> = crashes.filter_map(|event| event.node.as_ref()).collect();
+    let nodes = (0..).map(NodeId).zip(&trace.header.nodes);
+    nodes.filter(|(_, name)| names.contains(name)).map(|(node, _)| node).collect()
 }
 
 struct Typed<S>(S);
@@ -188,8 +197,8 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         erased(setup)
     }
 
-    fn derived_defaults(&self, timeout_factor: u32) -> Vec<(&'static str, Micros)> {
-        self.0.derived_defaults(timeout_factor)
+    fn derived_defaults(&self, is_stated: &dyn Fn(&str) -> bool) -> Vec<(&'static str, Micros)> {
+        self.0.derived_defaults(is_stated)
     }
 
     fn has_leader(&self) -> bool {
@@ -323,6 +332,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         let mut node_outputs = Vec::new();
         // For each node, the number of outputs when it last started, or `None` while it is down.
         let mut outputs_before_start = vec![Some(0); nodes];
+        let mut killed = BTreeSet::new();
         let folds = Folds::default();
         Box::new(move |event, more_follow| {
             match *event {
@@ -332,11 +342,15 @@ impl<S: Setup> ErasedSetup for Typed<S> {
                     node,
                     output: Deserialize::deserialize(output)?,
                 }),
-                RunEvent::Killed(node) => outputs_before_start[node.index()] = None,
+                RunEvent::Killed(node) => {
+                    outputs_before_start[node.index()] = None;
+                    killed.insert(node);
+                }
                 RunEvent::Restarted(node) => outputs_before_start[node.index()] = Some(node_outputs.len()),
             }
             let life = |node: NodeId| outputs_before_start[node.index()];
-            Ok(!more_follow && self.0.is_done(&Progress::continuing(&node_outputs, &life, &folds)))
+            Ok(!more_follow
+                && self.0.is_done(&Progress::continuing(&node_outputs, &life, &folds).with_killed(&killed)))
         })
     }
 
@@ -352,7 +366,8 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         let replay = Replay::run(trace, &self.0.cluster(), vec![&mut rules, &mut timing])?;
         let node_outputs: &Outputs<S> = replay.outputs();
         let life = |node| replay.outputs_before_start(node);
-        let progress = Progress::new(node_outputs, &life);
+        let killed = killed_nodes(trace);
+        let progress = Progress::new(node_outputs, &life).with_killed(&killed);
         let end_us = trace.events.last().map_or(0, |event| event.at);
         let recording = recorder.finish(faults::recorded_spans(trace), end_us);
         let done = self.0.is_done(&progress) || self.0.is_enough(&progress);

@@ -38,7 +38,7 @@ pub(crate) fn scale(setup: Box<dyn ErasedSetup>, keys: &Keys, round_trip: Micros
     };
 
     let mut setup = if factor > 1 { setup.with_timers_scaled(factor) } else { setup };
-    let mut derived = BTreeMap::from_iter(setup.derived_defaults(factor));
+    let mut derived = BTreeMap::from_iter(setup.derived_defaults(&|key| keys.has(key)));
     derived.retain(|key, _| stated_timers.is_empty() && !keys.has(&role(key)));
     if !derived.is_empty() {
         setup = setup.with_changes(Some(&serde_json::to_string(&derived)?))?;

@@ -4,7 +4,7 @@ use simnet_core::sim::TimedOutput;
 use simnet_core::{NodeId, Process};
 use std::any::{Any, TypeId};
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// The progress of a run in any world: the outputs so far, and when each node last started.
@@ -16,6 +16,8 @@ pub struct Progress<'a, P: Process> {
     outputs: &'a [TimedOutput<P::Output>],
     life: &'a dyn Fn(NodeId) -> Option<usize>,
     folds: Folds,
+    /// The real processes that have been killed, perhaps before their first output.
+    killed: Option<&'a BTreeSet<NodeId>>,
 }
 
 /// The intermediate results of the folds of one run. Clones share them.
@@ -56,7 +58,12 @@ impl<'a, P: Process> Progress<'a, P> {
         life: &'a dyn Fn(NodeId) -> Option<usize>,
         folds: &Folds,
     ) -> Self {
-        Progress { outputs, life, folds: folds.clone() }
+        Progress { outputs, life, folds: folds.clone(), killed: None }
+    }
+
+    /// Adds the nodes whose real processes have been killed during the run.
+    pub(crate) fn with_killed(self, killed: &'a BTreeSet<NodeId>) -> Self {
+        Progress { killed: Some(killed), ..self }
     }
 
     /// Returns the outputs of all nodes and all their incarnations, in order.
@@ -67,6 +74,13 @@ impl<'a, P: Process> Progress<'a, P> {
     /// Returns whether `node` is running, as opposed to crashed.
     pub fn is_up(&self, node: NodeId) -> bool {
         (self.life)(node).is_some()
+    }
+
+    /// Returns whether `node` is down after a crash, and not because it has yet to start. A simulated node that has
+    /// emitted no output counts as not started.
+    pub fn has_crashed(&self, node: NodeId) -> bool {
+        !self.is_up(node)
+            && (self.count_of(node) > 0 || self.killed.is_some_and(|killed| killed.contains(&node)))
     }
 
     /// Returns the outputs of `node`'s current incarnation, or nothing if it is down. Earlier outputs are

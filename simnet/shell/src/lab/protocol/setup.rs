@@ -65,17 +65,18 @@ pub trait Setup:
     /// whose round trips take up to N times as long, an experiment's `timeout_factor` is N by default.
     const ROUND_TRIP: Duration = Duration::from_millis(20);
 
-    /// Returns the parameters that must grow with the network's round trips, such as timeouts and retransmission
-    /// intervals, each after its key in `[roles]`. An experiment multiplies them by its `timeout_factor`. Leave out
-    /// the durations that describe the workload.
+    /// Returns the key in `[roles]` and the field of each parameter that must grow with the network's round trips, such
+    /// as a timeout or a retransmission interval. An experiment multiplies these fields by its `timeout_factor`. Leave
+    /// out the durations that describe the workload.
     fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
         Vec::new()
     }
 
-    /// Returns the keys of `[roles]` whose defaults depend on the timers, with those defaults. They apply to an
-    /// experiment that sets no timer. The timers of `self` are already multiplied by `timeout_factor`.
-    fn derived_defaults(&self, timeout_factor: u32) -> Vec<(&'static str, Micros)> {
-        let _ = timeout_factor;
+    /// Returns the keys of `[roles]` whose defaults follow from the timers, with those defaults. They apply to an
+    /// experiment that sets no timer. The timers of `self` are already scaled, and `is_stated` returns whether the
+    /// experiment sets a key such as `faults` or `roles.late`.
+    fn derived_defaults(&self, is_stated: &dyn Fn(&str) -> bool) -> Vec<(&'static str, Micros)> {
+        let _ = is_stated;
         Vec::new()
     }
 

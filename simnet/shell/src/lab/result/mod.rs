@@ -149,14 +149,13 @@ fn facts_table(outcome: &Outcome, verdict: &str) -> String {
         facts.add_rows(outages(&outcome.times));
     }
     facts.add_row(["nodes".to_owned(), names(&outcome.nodes)]);
-    if let Some(factor) = outcome.timeout_factor
-        && (factor > 1 || !outcome.scaled_keys.is_empty())
-    {
-        let mut text = factor.to_string();
-        for (key, value) in &outcome.scaled_keys {
-            text += &format!("\n{key} = {value}");
-        }
-        facts.add_row(["timeout factor".to_owned(), text]);
+    if let Some(factor @ 2..) = outcome.timeout_factor {
+        facts.add_row(["timeout factor".to_owned(), factor.to_string()]);
+    }
+    if !outcome.scaled_keys.is_empty() {
+        let keys: Vec<String> =
+            outcome.scaled_keys.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+        facts.add_row(["derived keys".to_owned(), keys.join("\n")]);
     }
 
     let fired = outcome.faults.iter().filter(|(_, count)| **count > 0);

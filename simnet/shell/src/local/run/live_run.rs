@@ -495,7 +495,15 @@ fn insert(trace: &mut Trace, mut fault_events: Vec<Event>) {
         let events = &mut trace.events;
         let mut from = 0;
         let mut event = fault_event;
-        if event.kind == Kind::Crash {
+        let first_own = events.iter().position(|other| other.node == event.node);
+        if event.kind == Kind::Crash && first_own.is_none_or(|first| events[first].at > event.at) {
+            // The node was killed before it had started, so merging has taken its restart for its start.
+            if let Some(first) = first_own
+                && events[first].kind == Kind::Start
+            {
+                events[first].kind = Kind::Restart;
+            }
+        } else if event.kind == Kind::Crash {
             add_final_crash(events, &event);
             // Merging placed the crash at the node's last event, so move it to the actual time of the kill.
             let Some(position) = crash_at(events, &event) else { continue };

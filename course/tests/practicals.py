@@ -213,8 +213,8 @@ def check_grades(lab: Lab) -> None:
     run(command, ROOT).expect()
     print(f"     `grade` takes {time.monotonic() - start:.0f} s, with its build")
 
-    with (base / "results/canvas.csv").open(encoding="utf-8-sig", newline="") as export:
-        exported = {canvas_id: points for _, canvas_id, _, points in csv.reader(export)}
+    with (base / "results/grades.csv").open(encoding="utf-8-sig", newline="") as export:
+        exported = {row["id"]: row["total"] for row in csv.DictReader(export)}
     for line in (base / "promised.txt").read_text(encoding="utf-8").splitlines():
         student, canvas_id, promised = line.split()
         results = base / f"results/students/{student}_{canvas_id}"
@@ -228,7 +228,7 @@ def check_grades(lab: Lab) -> None:
         if marks["points"] != int(promised):
             raise Failure(f"`submit` gave {student} {promised} points, but `grade` gave {marks['points']}")
         if exported.get(canvas_id) != promised:
-            raise Failure(f"`submit` gave {student} {promised} points, but canvas.csv has {exported}")
+            raise Failure(f"`submit` gave {student} {promised} points, but grades.csv has {exported}")
         if student in hostile and hostile[student][2] not in str(marks["broken"]):
             raise Failure(f"`grade` did not refuse the schema of {student}: {marks['broken']}")
 

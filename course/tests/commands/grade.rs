@@ -5,11 +5,11 @@
 
 mod class_page;
 mod faults;
-mod later_uploads;
 mod limits;
 mod links;
 mod manual;
 mod order;
+mod overrides;
 mod rules;
 mod standard;
 mod term;
@@ -75,7 +75,12 @@ impl Class {
 
     /// Writes a file into the submissions directory.
     fn submit(&self, path: &str, text: &str) {
-        let path = self.folder.path().join("class").join(path);
+        self.save(&format!("class/{path}"), text);
+    }
+
+    /// Writes a file at `path`, which is beside the submissions directory.
+    fn save(&self, path: &str, text: &str) {
+        let path = self.folder.path().join(path);
         fs::create_dir_all(path.parent().expect("the path has a parent")).expect("a folder");
         fs::write(path, text).expect("a file");
     }
@@ -93,8 +98,8 @@ impl Class {
     }
 
     /// Waits for the locks of a killed run, which a child that it was starting holds until that child calls `exec`.
-    fn await_locks_of_killed_run(&self) {
-        for path in [self.folder.path().join("results"), self.course.root().join("target/grade/lock")] {
+    fn await_locks_of_killed_run(&self, results: &str) {
+        for path in [results.into(), self.course.root().join("target/grade/lock")] {
             // An early kill leaves no lock file.
             let Ok(file) = File::open(path) else { continue };
             file.lock().unwrap();
@@ -112,6 +117,13 @@ impl Class {
         let grades = self.result("grades.csv");
         let rows = grades.lines().skip(1).map(|line| line.split(',').collect::<Vec<_>>());
         rows.map(|row| (row[0].to_owned(), row[2].to_owned())).collect()
+    }
+
+    /// Returns each total in `results.json`, as in `ada: 6`.
+    fn totals(&self) -> Vec<String> {
+        let results: serde_json::Value = serde_json::from_str(&self.result("results.json")).unwrap();
+        let rows = results["students"].as_array().unwrap().iter().filter(|row| !row["total"].is_null());
+        rows.map(|row| format!("{}: {}", row["student"].as_str().unwrap(), row["total"])).collect()
     }
 
     /// Asserts that exactly these students were graded, with these scores.
@@ -281,11 +293,11 @@ fn unusual_submissions_are_reported_with_a_reason() {
     let solution = class.course.read(FILE);
     class.submit("boris_18_202_work.rar", "Rar!");
     class.submit("chloe_19_203_counter.rs", &solution);
-    class.submit("dora/onlinetext.html", "<p>It does not compile.</p>");
+    class.submit("dora_20_text.html", "<p>It does not compile.</p>");
     // Of two attempts, only the later one is correct.
-    class.submit("emil/first/01-counter/src/counter.rs", "not Rust");
-    class.submit("emil/second/01-counter/src/counter.rs", &solution);
-    let emil = Path::new(&class.path("class")).join("emil");
+    class.submit("emil_21_204_work/first/01-counter/src/counter.rs", "not Rust");
+    class.submit("emil_21_204_work/second/01-counter/src/counter.rs", &solution);
+    let emil = Path::new(&class.path("class")).join("emil_21_204_work");
     for (attempt, seconds) in [("first", 1_000), ("second", 2_000)] {
         let packed = emil.join(format!("{attempt}.tar"));
         let mut archive = tar::Builder::new(File::create(&packed).expect("a file"));
@@ -299,7 +311,7 @@ fn unusual_submissions_are_reported_with_a_reason() {
     }
     let result = class.grade(&["--lab", "01"]);
     let whole = class.points()["chloe_19"].clone();
-    assert_eq!(class.points()["emil"], whole, "{}", result.stdout);
+    assert_eq!(class.points()["emil_21"], whole, "{}", result.stdout);
     let results = class.result("results.json");
     for reason in [
         "boris_18_202_work.rar is a .rar archive, which is not supported",
@@ -313,7 +325,7 @@ fn unusual_submissions_are_reported_with_a_reason() {
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
-fn zipped_canvas_download_is_graded_in_parts_and_one_student_is_regraded() {
+fn zipped_canvas_download_is_graded_in_parts_and_emailed_files_replace_uploads() {
     require_sandbox();
     let class = Class::new();
     let right = class.course.read(FILE);
@@ -344,20 +356,14 @@ fn zipped_canvas_download_is_graded_in_parts_and_one_student_is_regraded() {
     );
 
     // Without flags, the parts and the roster are those of the first run.
-    class.submit(&format!("boben_1002/{FILE}"), &right);
-    let regraded = class.course.course(&["grade", &class.path("class/boben_1002"), "--out", &results]);
-    regraded.expect(0, &["1 submission of lab 01:a-a"]);
-    let rows = "Points Possible,,,3\nBen Bo,1002,,3\nAnna Lee,1001,,3\n";
+    class.save(&format!("results/override/boben_1002/{FILE}"), &right);
+    class.save("results/override/Cy Do/counter.rs", &right);
+    class.course.course(&["grade", &download, "--out", &results]).expect(0, &["3 submissions of lab 01:a-a"]);
+    let rows = "Points Possible,,,3\nBen Bo,1002,,3\nCy Do,1003,,3\nAnna Lee,1001,,3\n";
     assert_eq!(
         class.result("canvas.csv"),
         format!("Student,ID,Section,\"Lab 01: A counter, Part A\"\n{rows}")
     );
-
-    // Cy uploads only a report to Canvas, and sends the code by email.
-    class.submit("docy_1003_54_report.pdf", "");
-    class.submit("Cy Do/counter.rs", &right);
-    class.grade(&[]).expect(0, &["2 submissions", "used counter.rs; ignored: report.pdf"]);
-    class.expect_points(&[("boben_1002", 3), ("docy_1003", 3), ("leeanna_1001", 3)]);
 }
 
 #[test]
@@ -725,7 +731,7 @@ fn synthetic_class_gets_its_expected_scores() {
         .course(&["class", &class.path("class"), "--lab", "1", "--size", "16"])
         .expect(0, &["wrote 16 submissions"]);
 
-    // The wrong solutions come after the hostile ones, most of which take long to reach a limit.
+    // Most of the hostile submissions take long to reach a limit.
     let is_graded = |name: &str| !name.starts_with("hostile-") || name.starts_with("hostile-prints-results");
     for entry in fs::read_dir(class.path("class")).unwrap() {
         let entry = entry.unwrap();
@@ -761,6 +767,23 @@ fn synthetic_class_gets_its_expected_scores() {
     }
     let first_row = page.split("<summary>").nth(1).unwrap();
     assert!(first_row.starts_with("<b>2 students</b>: an undone step leaves no trace"), "{page}");
+}
+
+#[test]
+fn small_synthetic_class_has_each_kind_for_the_selected_parts() {
+    let class = Class::new();
+
+    let written = class.course.course(&["class", &class.path("class"), "--lab", "1:a-a", "--size", "4"]);
+
+    written.expect(0, &["--lab 01:a-a --out"]);
+    let expected = fs::read_to_string(class.path("class/expected.csv")).unwrap();
+    let rows = [
+        "right-1,3,3,",
+        "wrong-c1,0,1,part_a_counts_every_step",
+        "unfinished-syntax,0,2,",
+        "hostile-prints-results,0,1,",
+    ];
+    assert_eq!(Vec::from_iter(expected.lines().skip(1)), rows);
 }
 
 #[test]

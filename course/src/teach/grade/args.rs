@@ -1,23 +1,22 @@
 //! The command line of `cargo course grade`.
 
-use crate::scoring::graded::MEMORY_LIMIT_MB;
 use std::path::{Path, PathBuf};
 
 /// Arguments of `cargo course grade`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// A download from Canvas, Moodle, Gradescope or Classroom 50 (zipped or extracted), or a directory with one
-    /// subdirectory, .zip or .tar.gz per student; omit it to apply only --manual, --roster, --assignment or --accept to earlier results
-    #[arg(required_unless_present_any = ["package", "manual", "roster", "assignment", "accept"])]
+    /// The uploads of the whole class: a download from Canvas, Moodle, Gradescope or Classroom 50 (zipped or extracted), or a
+    /// directory with one subdirectory, .zip or .tar.gz per student; omit it to write the class's files again without grading
     pub(super) submissions: Option<PathBuf>,
-    /// The directory for the assignment's results; earlier results are kept, so you can resume or regrade some students
+    /// The directory for one assignment's results, which remembers --lab, --assignment, --roster, --manual, --seeds and the
+    /// limits; a file in RESULTS/override/ replaces the upload of the student after whom it is named
     #[arg(long, value_name = "RESULTS")]
     pub(super) out: PathBuf,
     /// Instead of grading, write an autograder package for this lab to RESULTS
     #[arg(long, value_name = "AUTOGRADER", requires = "lab", conflicts_with = "submissions")]
     pub(super) package: Option<Autograder>,
     /// The lab (`7`, `07-paxos` or `paxos`), some of its parts (`07:a-c`), or its practical (`05:practical`); required
-    /// for a practical, and if the submissions contain several labs [default: their lab, with the parts that RESULTS already holds]
+    /// for a practical, and if the submissions contain several labs [default: what RESULTS holds, or else their lab]
     #[arg(long, value_name = "LAB[:PARTS]")]
     pub(super) lab: Option<String>,
     /// A CSV file of all students, such as Canvas's grade export or Moodle's grading worksheet; those who
@@ -27,14 +26,15 @@ pub struct Args {
     /// The title of the assignment in Canvas [default: the lab's title]
     #[arg(long, value_name = "TITLE", conflicts_with = "package")]
     pub(super) assignment: Option<String>,
-    /// A CSV file of manual points and comments, with columns such as `student,design/20,late,comment`
+    /// A CSV file of manual points and comments, with columns such as `student,design/20,late,comment` (repeatable; the
+    /// files together replace the saved points)
     #[arg(long, value_name = "FILE", conflicts_with = "package")]
-    pub(super) manual: Option<PathBuf>,
+    pub(super) manual: Vec<PathBuf>,
     /// Export a score even if the roster shows a grade that was entered in Canvas or Moodle, or if it lowers the grade
     /// of a student without test results
     #[arg(long, conflicts_with = "package")]
     pub(super) overwrite: bool,
-    /// Export the score of this student's doubtful upload as it is, instead of holding it back (repeatable)
+    /// Export the score of this student, who is held back (repeatable)
     #[arg(long, value_name = "STUDENT", conflicts_with = "package")]
     pub(super) accept: Vec<String>,
     /// A file that contains the first seed for the simulated tests, to use instead of 0
@@ -51,9 +51,9 @@ pub struct Args {
     /// 120; with --no-sandbox, 900]
     #[arg(long, value_name = "SECONDS", value_parser = simnet::lab::duration_flag::whole_seconds(1..=86_400))]
     pub(super) total: Option<u64>,
-    /// The memory limit for each test
-    #[arg(long, value_name = "MB", default_value_t = MEMORY_LIMIT_MB, value_parser = clap::value_parser!(u64).range(16..=1_000_000))]
-    pub(super) memory: u64,
+    /// The memory limit for each test [default: 1024]
+    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u64).range(16..=1_000_000))]
+    pub(super) memory: Option<u64>,
     /// If namespaces are unavailable, rely on the enclosing container for isolation, and build submissions in
     /// DIR
     #[arg(long, value_name = "DIR", num_args = 0..=1, require_equals = true, default_missing_value = "/var/lib/course-grade")]
@@ -72,9 +72,8 @@ impl Args {
             Some(self.out.as_path()),
             self.seeds.as_deref(),
             self.roster.as_deref(),
-            self.manual.as_deref(),
         ];
-        paths.into_iter().flatten().collect()
+        paths.into_iter().flatten().chain(self.manual.iter().map(PathBuf::as_path)).collect()
     }
 
     /// Returns the number of submissions to grade in parallel.

@@ -1,19 +1,15 @@
-//! Grades the submissions of one run in parallel, and reuses the stored results that are still valid.
+//! Grades the submissions of one run in parallel.
 
 use super::arrival::Arrival;
-use super::download::upload::Upload;
 use super::execution::worker::Worker;
 use super::gradebook::Gradebook;
 use super::isolation::fault;
 use super::results;
-use super::reuse::{self, doubt_digest};
 use super::scores::not_graded::NotGraded;
 use super::scores::score::SubmissionScore;
 use super::scores::standard::Standard;
 use super::scores::{regrade, timestamp, unscored};
-use super::submission::submissions::{self, Submission};
 use crate::teach::grade::class_files;
-use crate::tree::Tree;
 use crate::workspace::selection::Selection;
 use anyhow::Result;
 use course_run::{limits, running};
@@ -25,16 +21,12 @@ use std::time::Duration;
 /// How often a run rewrites the files of the class while it grades, at most.
 const MAX_EXPORTS: usize = 10;
 
-/// The submissions of a class, and the settings for grading them.
+/// The submissions of a run, and the settings for grading them.
 pub struct Batch<'a> {
-    /// One upload per student.
-    pub arrivals: &'a [Arrival],
-    /// Whether the class has uploads from Canvas or Moodle, and this run grades one upload, which has no account there.
-    pub is_one_email: bool,
+    /// The uploads that have no valid result.
+    pub arrivals: &'a [Arrival<'a>],
     /// The parts that are graded.
     pub selection: &'a Selection,
-    /// The starter's files, as they were handed out.
-    pub given: &'a Tree,
     /// The first seed of the simulated tests, if `--seeds` set one.
     pub first_seed: Option<u64>,
     /// The standard that each new result records.
@@ -66,7 +58,6 @@ impl Batch<'_> {
         let progress = Mutex::new(Progress { book, done: 0, unexported: 0 });
         running::parallel_map(workers, self.arrivals, |worker, arrival| {
             let upload = &arrival.upload;
-            let earlier = results::stored_score(self.out, &upload.student);
             let graded = match worker {
                 Worker::Unavailable(_) => self.grade_one(arrival, worker),
                 _ => fault::with_retries(&upload.student, || self.grade_one(arrival, worker)),
@@ -74,29 +65,14 @@ impl Batch<'_> {
             let Progress { book, done, unexported } =
                 &mut *progress.lock().expect("a grading thread panicked");
             *done += 1;
-            if !matches!(graded, Ok((_, true))) {
-                *unexported += 1;
-            }
+            *unexported += 1;
             let count = format!("({done} of {})", self.arrivals.len());
             match graded {
-                Ok((score, cached)) => {
-                    let verb = match (score.open_doubts(), cached) {
-                        (Some(_), _) => "Held back",
-                        (None, true) => "Cached",
-                        (None, false) => "Graded",
-                    };
-                    warn(format_args!(
-                        "{verb:>12} {}: {} of {} in {} {count}",
-                        upload.student,
-                        score.points,
-                        score.possible,
-                        limits::format_duration(Duration::from_millis(score.millis)),
-                    ));
-                    if let Some(earlier) = earlier
-                        && !cached
-                        && earlier.lab == score.lab
-                    {
-                        report_regrade(&upload.student, &earlier, &score);
+                Ok(score) => {
+                    let time = limits::format_duration(Duration::from_millis(score.millis));
+                    warn(format_args!("{} in {time} {count}", progress_line("Graded", &score)));
+                    if let Some(earlier) = &arrival.earlier {
+                        report_regrade(&upload.student, earlier, &score);
                     }
                     book.insert(score);
                 }
@@ -121,69 +97,40 @@ impl Batch<'_> {
         Ok(progress.into_inner().expect("a grading thread panicked").book)
     }
 
-    /// Grades one submission unless a stored result is still valid. Returns the score, and whether it was
-    /// reused. Every error is a fault of the machine.
-    fn grade_one(&self, arrival: &Arrival, worker: &Worker) -> Result<(SubmissionScore, bool)> {
-        let upload = &arrival.upload;
-        let name = upload.student.as_str();
-        let (submission, design) = arrival.read(self.selection, self.given)?;
-        let digest = reuse::result_digest(self.setup_digest, upload, &submission);
-
-        let folder = results::student_dir(self.out, name);
-        let earlier = results::stored_score(self.out, name);
-        let is_accepted = self.is_accepted(upload, &submission, earlier.as_ref());
-        // An upload that arrived in another way is still returned through the student's submission in Canvas.
-        let same_student = earlier.as_ref().filter(|earlier| earlier.key() == upload.key());
-        let mut attachment = upload.attachment();
-        if arrival.origin.attachment_id.is_none() {
-            let stored = same_student.and_then(|earlier| earlier.attachment.clone());
-            attachment = attachment.into_iter().chain(stored).max_by_key(|attachment| attachment.id);
-        }
-
-        let cached = earlier.filter(|earlier| reuse::is_reusable(earlier, upload, &digest));
-        let is_cached = cached.is_some();
-        let mut score = match cached {
-            Some(score) => score,
-            None => SubmissionScore {
-                digest,
-                standard: Some(self.standard.clone()),
-                first_seed: self.first_seed,
-                account: upload.account.clone(),
-                unscored_tasks: unscored::tasks(&self.selection.lab, &submission.files)?,
-                ..worker.grade(&submission)?
-            },
+    /// Grades one submission, and stores its result. Every error is a fault of the machine.
+    fn grade_one(&self, arrival: &Arrival<'_>, worker: &Worker) -> Result<SubmissionScore> {
+        let contents = arrival.read(self.setup_digest)?;
+        let mut score = SubmissionScore {
+            digest: contents.digest.clone(),
+            standard: Some(self.standard.clone()),
+            first_seed: self.first_seed,
+            account: arrival.upload.account.clone(),
+            commit: self.commit.clone(),
+            unscored_tasks: unscored::tasks(&self.selection.lab, &contents.submission.files)?,
+            ..worker.grade(&contents.submission)?
         };
-        // Between a platform's upload and a separate result of an emailed file, the one that was graded last counts.
-        if !is_cached || self.is_one_email {
-            score.datetime = timestamp::now();
-        }
+        score.datetime = timestamp::now();
+        arrival.complete(&mut score, contents);
+        results::student(&results::student_dir(self.out, &score.student), self.selection, &score)?;
+        Ok(score)
+    }
+
+    /// Stores a `score` that is still valid, but whose upload may have come in another way.
+    pub fn keep(&self, mut score: SubmissionScore, book: &mut Gradebook) -> Result<()> {
         if score.commit.as_ref().is_none_or(|commit| commit.ends_with("-dirty")) {
             score.commit.clone_from(&self.commit);
         }
-        score.design = design;
-        score.attachment = attachment;
-        score.origin = Some(arrival.origin.clone());
-        reuse::record_doubts(&mut score, &submission, is_accepted);
-        results::student(&folder, self.selection, &score)?;
-        Ok((score, is_cached))
+        results::student(&results::student_dir(self.out, &score.student), self.selection, &score)?;
+        warn(progress_line("Cached", &score));
+        book.insert(score);
+        Ok(())
     }
+}
 
-    /// Whether the instructor has accepted the `earlier` result, and it had the same doubt about the same files.
-    fn is_accepted(
-        &self,
-        upload: &Upload,
-        submission: &Submission,
-        earlier: Option<&SubmissionScore>,
-    ) -> bool {
-        let Some(doubt) = earlier.and_then(|score| score.doubt.as_ref()) else { return false };
-        if !doubt.is_accepted {
-            return false;
-        }
-        // The acceptance may be from a release that read no inner archive.
-        doubt.digest == doubt_digest(submission)
-            || doubt.digest
-                == doubt_digest(&submissions::read_without_inner_archives(upload, self.selection, self.given))
-    }
+/// Returns the start of the line about `score`, which has this `verb` unless the score is held back.
+fn progress_line(verb: &str, score: &SubmissionScore) -> String {
+    let verb = if score.held_back().is_some() { "Held back" } else { verb };
+    format!("{verb:>12} {}: {} of {}", score.student, score.points, score.possible)
 }
 
 /// Prints what has changed between the `old` and the `new` result of `student`.

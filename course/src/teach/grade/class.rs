@@ -25,8 +25,8 @@ use std::path::PathBuf;
 pub struct Args {
     /// The output directory; it must be new or empty
     out: PathBuf,
-    /// The lab: `7`, `07-paxos` or `paxos`
-    #[arg(long, value_name = "LAB")]
+    /// The lab (`7`, `07-paxos` or `paxos`), or some of its parts (`07:a-c`)
+    #[arg(long, value_name = "LAB[:PARTS]")]
     lab: String,
     /// The number of submissions
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=500))]
@@ -80,18 +80,18 @@ const HOSTILE: [(&str, &str); 9] = [
 
 /// Writes the submissions, alternating between directories, zip files and tarballs, and `expected.csv`.
 pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
-    if Selection::parse_with_practical(workspace, &args.lab)?.is_practical() {
+    let selection = Selection::parse_with_practical(workspace, &args.lab)?;
+    if selection.is_practical() {
         bail!(
             "`class` does not take a practical; next: name a lab, or grade an archive from `submit {}`",
             args.lab
         );
     }
-    let lab = lab::find(workspace, &args.lab)?;
     if fs::read_dir(&args.out).is_ok_and(|mut entries| entries.next().is_some()) {
         bail!("{} is not empty; next: choose a new or empty directory", args.out.display());
     }
 
-    let class = class(&lab, workspace, args.size as usize)?;
+    let class = class(&selection.lab, workspace, args.size as usize)?;
     let mut expected = "student,least,most,fails\n".to_owned();
     for (index, generated) in class.iter().enumerate() {
         match index % 3 {
@@ -116,40 +116,55 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     show::out(&format!(
         "wrote {} of lab {} to {out}, and their expected scores to {out}/expected.csv\n\nnext: cargo course grade {out} --lab {1} --out results\n",
         show::count(class.len(), "submission"),
-        lab.short(),
+        selection.argument(),
     ));
     Ok(0)
 }
 
-/// Generates `size` submissions: some of each kind, then wrong solutions, then copies of the reference
-/// solution.
+/// Generates `size` submissions for the selected parts of `lab`. The kinds take turns, so that a small class has some of
+/// each. Copies of the reference solution fill a large one.
 fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Synthetic>> {
     let all = lab.points();
+    let whole_lab = Lab::load(lab.folder.clone())?;
     let (_, starter) = starter::derive(workspace, std::slice::from_ref(&lab.folder), &Solved::new())?;
-    let complete = solved(lab, &lab.sheet.parts.last().context("the lab has no parts")?.id)?;
+    let complete = solved(lab, &whole_lab.sheet.parts.last().context("the lab has no parts")?.id)?;
+    let mut kinds = [
+        wrong(lab, workspace, &complete, size)?,
+        partly_solved(lab, &complete)?,
+        broken(lab, &whole_lab, &complete),
+        hostile(lab, &starter)?,
+    ]
+    .map(Vec::into_iter);
 
     let mut generated = vec![Synthetic::new("right-1", complete.clone(), all..=all)];
-    generated.extend(partly_solved(lab, &complete)?);
-    generated.extend(broken(lab, &complete));
-    generated.extend(hostile(lab, &starter)?);
-
-    let missing = size.saturating_sub(generated.len());
-    let bugs = bug::all(&lab.folder.path)?;
-    for bug in bugs.iter().filter(|bug| changes_only_student_files(lab, bug)).take(missing) {
-        let lost = points(lab, &|_, test| bug.caught_by.contains(&test.name));
-        generated.push(Synthetic {
-            name: format!("wrong-{}", bug.id.to_lowercase()),
-            files: with_bug(workspace, &complete, bug)?,
-            points: 0..=all - lost,
-            fails: bug.caught_by.clone(),
-        });
+    for _ in 0..size {
+        generated.extend(kinds.iter_mut().filter_map(Iterator::next));
     }
-
     let missing = size.saturating_sub(generated.len());
     for number in 2..2 + missing {
         generated.push(Synthetic::new(format!("right-{number}"), complete.clone(), all..=all));
     }
     generated.truncate(size);
+    Ok(generated)
+}
+
+/// Generates at most `count` of the wrong solutions in `bugs/` that the selected tests catch.
+fn wrong(lab: &Lab, workspace: &Workspace, complete: &Tree, count: usize) -> Result<Vec<Synthetic>> {
+    let mut generated = Vec::new();
+    for bug in bug::all(&lab.folder.path)? {
+        let mut fails = bug.caught_by.clone();
+        fails.retain(|name| lab.graded().any(|test| test.name == *name));
+        if generated.len() == count || fails.is_empty() || !changes_only_student_files(lab, &bug) {
+            continue;
+        }
+        let lost = points(lab, &|_, test| fails.contains(&test.name));
+        generated.push(Synthetic {
+            name: format!("wrong-{}", bug.id.to_lowercase()),
+            files: with_bug(workspace, complete, &bug)?,
+            points: 0..=lab.points() - lost,
+            fails,
+        });
+    }
     Ok(generated)
 }
 
@@ -224,15 +239,19 @@ fn points(lab: &Lab, counts: &dyn Fn(&lab::Part, &lab::Test) -> bool) -> u32 {
 }
 
 /// Generates submissions that do not compile or that lack a file.
-fn broken(lab: &Lab, complete: &Tree) -> Vec<Synthetic> {
-    let last = lab.sheet.student_files.iter().rfind(|file| !lab.is_in_practical(file));
-    let last = last.expect("every lab has at least one graded student file");
+fn broken(lab: &Lab, whole_lab: &Lab, complete: &Tree) -> Vec<Synthetic> {
+    let last = lab
+        .sheet
+        .student_files
+        .iter()
+        .rfind(|file| lab.sheet.parts.iter().any(|part| part.files.contains(file)));
+    let last = last.expect("every part has a student file");
     let path = format!("{}/{last}", lab.folder.name);
     let text = tree::text(complete, &path).unwrap_or_default();
     // If the last student file is missing or broken, only the parts that come before its first use are sure
     // to pass.
-    let before: u32 =
-        lab.sheet.parts.iter().take_while(|part| !part.files.contains(last)).map(lab::Part::points).sum();
+    let first_use = whole_lab.sheet.parts.iter().find(|part| part.files.contains(last)).map(|part| &part.id);
+    let before = points(lab, &|part, _| Some(&part.id) < first_use);
     let all = lab.points();
     let all_but_one = all - 1;
 

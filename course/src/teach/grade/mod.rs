@@ -1,13 +1,16 @@
 //! `cargo course grade`: grades a directory of submissions.
 //!
-//! `arrival.rs` compares each upload with the student's earlier ones, `reuse.rs` finds those that have no valid result,
-//! and `batch.rs` takes each through these steps.
+//! A class's grades follow from its files: the download, the overrides, the roster and the sheets of manual points. A
+//! stored result is a cache, and only `scores/upload_check.rs` compares a run with earlier ones.
+//!
+//! `assignment.rs` has what the results remember, `arrival.rs` finds the uploads that have no valid result, and
+//! `batch.rs` takes each of those through the steps below.
 //! A directory imports only from those below it in the table.
 //!
 //! | directory | contents |
 //! |---|---|
 //! | `class_files/` | the files of the whole class, such as `canvas.csv` |
-//! | `gradebook/` | the results of all runs, joined with the roster |
+//! | `gradebook/` | the upload that counts for each student, and their row |
 //! | `results/` | each student's result and report |
 //! | `execution/` | compiling a submission, and running its tests |
 //! | `isolation/` | the sandbox for both |
@@ -18,6 +21,7 @@
 
 pub(crate) mod args;
 mod arrival;
+pub(crate) mod assignment;
 mod batch;
 pub mod class;
 mod class_files;
@@ -30,7 +34,6 @@ mod package;
 pub(crate) mod platform;
 pub mod reference;
 mod results;
-mod reuse;
 pub(crate) mod scores;
 pub(crate) mod submission;
 
@@ -42,7 +45,7 @@ use args::Args;
 use arrival::Arrival;
 use batch::Batch;
 use class_files::page::ClassPage;
-use course_run::lab::{self, Lab, Practical};
+use course_run::lab::{self, Lab};
 use course_run::limits::{self, Clock};
 use course_run::workspace::{Workspace, files};
 use course_run::{running, show};
@@ -53,23 +56,22 @@ use execution::setup::{self, Setup, Starters};
 use execution::slot::Slot;
 use execution::unsandboxed::{self, Unsandboxed};
 use execution::worker::Worker;
-use execution::{flatc, plan, seeds, time_limits};
-use gradebook::{Gradebook, replaced, titles};
+use execution::{flatc, plan, time_limits};
+use gradebook::{Gradebook, overrides, saved, stored};
 use hashing::digest;
 use isolation::confine::{Isolation, is_root};
 use isolation::kernel;
 #[cfg(target_os = "linux")]
 use isolation::sandbox;
 use platform::account;
+use platform::points::Points;
 use platform::roster::Roster;
-use scores::score::FORMAT;
-use scores::standard::Standard;
+use scores::score::{FORMAT, SubmissionScore};
 use simnet::text::warn;
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::process::ExitCode;
-use std::slice;
 use submission::{graded_starter, submissions};
 
 /// The exit status if a submission has no score, or is held back.
@@ -104,7 +106,6 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
     results::links::refuse_below(&args.out)?;
     let lock = lock_results(&args.out)?;
-    replaced::finish_move(&args.out)?;
     let Some(submissions) = &args.submissions else { return update_results(args, workspace) };
     if !cfg!(target_os = "linux") {
         bail!(
@@ -120,102 +121,37 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     }
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
-    if let Some(lab) = &args.lab {
-        ensure_right_isolation(args, &Selection::parse_for_grading(workspace, lab)?)?;
+    let selection = assignment::known_selection(args, workspace)?;
+    if let Some(selection) = &selection {
+        ensure_right_isolation(args, selection)?;
     }
-    let earlier = match requested_selection(args, workspace)? {
-        Some(selection) => replaced::locate(&args.out, &selection),
-        None => args.out.clone(),
-    };
-    // `Gradebook::open` reports a saved roster that cannot be read, if it belongs to these results.
-    let known_roster = gradebook::read_roster(&earlier, roster.clone()).unwrap_or_default();
-    let known = known_class(workspace)?.with_students(&earlier, known_roster.as_ref());
-    let mut download = uploads::all(submissions, &known)?;
+    let mut known = known_students(args, workspace, roster.as_ref())?;
+    let download = uploads::all(submissions, &known)?;
     ensure_students_are_named(&download, workspace)?;
-    let selection = choose_selection(args, workspace, &download.uploads)?;
+    let selection = match selection {
+        Some(selection) if args.lab.is_some() => selection,
+        Some(selection) => {
+            assignment::ensure_same_lab(&args.out, workspace, &selection, &download.uploads)?;
+            selection
+        }
+        None => assignment::choose_lab(workspace, None, &download.uploads)?,
+    };
     ensure_right_isolation(args, &selection)?;
     flatc::ensure_sound(&selection.lab)?;
-    let first_seed = args.seeds.as_deref().map(seeds::read).transpose()?;
-    let standard = Standard::current(workspace, &selection, args, first_seed)?;
-    let mut book = open_gradebook(
-        args,
-        workspace,
-        &selection,
-        &standard,
-        std::mem::take(&mut download.uploads),
-        roster,
-    )?;
-    let accepted = book.uploads_of(&args.accept)?;
+
+    let mut book = open_gradebook(args, workspace, &selection, &download.uploads, roster)?;
+    for account in download.uploads.iter().flat_map(|upload| &upload.account) {
+        known.add_account(account);
+    }
+    book.admit(&download, overrides::read(&args.out, &known)?)?;
+    book.load_manual_points(&args.manual)?;
+    // A wrong name is refused before anything changes. Which upload counts for a student is known only after grading.
+    book.uploads_of(&args.accept)?;
 
     files::create_dir(&args.out)?;
     let _lock = if lock.is_some() { lock } else { lock_results(&args.out)? };
-    let starters = Starters::of(workspace, &selection.lab)?;
-    let setup_digest = digest(&(
-        (env!("CARGO_PKG_VERSION"), FORMAT),
-        (&starters.graded, &starters.with_solved_imports, selection.argument()),
-        &setup::test_variables(&selection.lab, first_seed),
-    ));
-    let batch_digest = digest(&(&setup_digest, &standard));
-
-    // A machine without a sandbox must not mark uploads, because it could never grade them.
-    if !args.no_sandbox {
-        Isolation::find(args.in_container.is_some())?;
-    }
-
-    // This precedes the build, which can take minutes, and can fail or be interrupted.
-    let mut arrivals = Vec::new();
-    let mut changed = Vec::new();
-    for (number, upload) in (1..).zip(&book.uploads) {
-        warn(format_args!("{:>12} {}, upload {number}/{}", "Reading", upload.student, book.uploads.len()));
-        let arrival = Arrival::new(upload, &book, &starters.given);
-        if !reuse::is_current(&arrival, &book, &starters.given, &batch_digest) {
-            changed.push(upload.clone());
-        }
-        arrivals.push(arrival);
-    }
-    running::without_interruption(|| {
-        begin_grading(&arrivals, &changed, &download.missing, &mut book, &args.out)
-    })?;
-
-    let given = starters.given.clone();
-    let batch = Batch {
-        arrivals: &arrivals,
-        is_one_email: book.has_platform_uploads()
-            && matches!(&book.uploads[..], [upload] if upload.account.is_none()),
-        selection: &selection,
-        given: &given,
-        first_seed,
-        standard: &standard,
-        commit: workspace.commit_variable().map(|(_, commit)| commit),
-        out: &args.out,
-        setup_digest: &batch_digest,
-    };
-    let lab = &selection.lab;
-    let (mut book, method) = if let Some(reason) = missing_software(&selection)? {
-        (batch.grade(&[Worker::Unavailable(reason)], book)?, "without running any test".to_owned())
-    } else if args.no_sandbox {
-        let worker = Worker::Unsandboxed(Unsandboxed::new(workspace, lab, &given, args)?);
-        (batch.grade(&[worker], book)?, "one at a time, without a sandbox".to_owned())
-    } else {
-        let setup =
-            Setup::new(workspace, lab, starters, args.in_container.as_deref(), &args.private_paths())?;
-        let mut grader = setup.grader(lab, args.memory, first_seed);
-        setup.warm_up(&grader)?;
-        let solution = reference::solution(&grader, &setup.base, &setup_digest)?;
-        time_limits::set(&mut grader, &solution, args);
-
-        let mut workers = Vec::new();
-        let jobs = if kernel::shares_thread_limit() { 1 } else { args.jobs() };
-        for number in 0..jobs {
-            workers.push(Worker::Sandboxed(&grader, Slot::new(&setup.base, number, grader.isolation)?));
-        }
-        (
-            batch.grade(&workers, book)?,
-            format!("each test isolated by {}", describe_isolation(grader.isolation)),
-        )
-    };
-    book.accept(&accepted)?;
-    class_files::class(&args.out, &book, &book.rows())?;
+    let (mut book, method) = grade_entries(args, workspace, book)?;
+    book.accept(&book.uploads_of(&args.accept)?)?;
 
     let summary = format!(
         "{} of lab {} graded in {}, {method}",
@@ -224,6 +160,116 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         limits::format_duration(clock.elapsed()),
     );
     finish(&args.out, &book, &summary)
+}
+
+/// Gives each entry of `book` its result, from the cache or from its tests. Also returns how the tests were run.
+fn grade_entries<'a>(
+    args: &Args,
+    workspace: &Workspace,
+    mut book: Gradebook<'a>,
+) -> Result<(Gradebook<'a>, String)> {
+    let selection = book.selection;
+    let lab = &selection.lab;
+    let standard = book.standard.clone();
+    let first_seed = if standard.first_seed == 0 { None } else { Some(standard.first_seed) };
+    let starters = Starters::of(workspace, lab)?;
+    let given = starters.given.clone();
+    let setup_digest = digest(&(
+        (env!("CARGO_PKG_VERSION"), FORMAT),
+        (&starters.graded, &starters.with_solved_imports, selection.argument()),
+        &setup::test_variables(lab, first_seed),
+    ));
+    let batch_digest = digest(&(&setup_digest, &standard));
+
+    // A machine without a sandbox must not mark uploads, because it could never grade them.
+    if !args.no_sandbox {
+        Isolation::find(args.in_container.is_some())?;
+    }
+
+    let Work { cached, changed, missing } = find_work(&book, &given, &batch_digest);
+    let batch = Batch {
+        arrivals: &changed,
+        selection,
+        first_seed,
+        standard: &standard,
+        commit: workspace.commit_variable().map(|(_, commit)| commit),
+        out: &args.out,
+        setup_digest: &batch_digest,
+    };
+    // This precedes the build, which can take minutes, and can fail or be interrupted.
+    running::without_interruption(|| {
+        running::set_interruption_note(None);
+        book.prepare_results()?;
+        for upload in changed.iter().map(|arrival| &arrival.upload).chain(&missing) {
+            book.mark_waiting(upload)?;
+        }
+        for score in cached {
+            batch.keep(score, &mut book)?;
+        }
+        class_files::class(&args.out, &book, &book.rows())
+    })?;
+
+    if changed.is_empty() {
+        return Ok((book, "all from stored results".to_owned()));
+    }
+    if let Some(reason) = missing_software(selection)? {
+        return Ok((
+            batch.grade(&[Worker::Unavailable(reason)], book)?,
+            "without running any test".to_owned(),
+        ));
+    }
+    if args.no_sandbox {
+        let worker = Worker::Unsandboxed(Unsandboxed::new(workspace, lab, &given, standard.limits)?);
+        return Ok((batch.grade(&[worker], book)?, "one at a time, without a sandbox".to_owned()));
+    }
+
+    let setup = Setup::new(workspace, lab, starters, args.in_container.as_deref(), &args.private_paths())?;
+    let mut grader = setup.grader(lab, standard.limits.memory, first_seed);
+    setup.warm_up(&grader)?;
+    let solution = reference::solution(&grader, &setup.base, &setup_digest)?;
+    time_limits::set(&mut grader, &solution, standard.limits);
+
+    let mut workers = Vec::new();
+    let jobs = if kernel::shares_thread_limit() { 1 } else { args.jobs() };
+    for number in 0..jobs {
+        workers.push(Worker::Sandboxed(&grader, Slot::new(&setup.base, number, grader.isolation)?));
+    }
+    let method = format!("each test isolated by {}", describe_isolation(grader.isolation));
+    Ok((batch.grade(&workers, book)?, method))
+}
+
+/// The entries of a run, by what they need.
+#[derive(Default)]
+struct Work<'a> {
+    /// The stored results that are still valid.
+    cached: Vec<SubmissionScore>,
+    /// The uploads whose tests have to run.
+    changed: Vec<Arrival<'a>>,
+    /// The uploads that only the download's index has.
+    missing: Vec<Upload>,
+}
+
+/// Reads the upload of each entry of `book`, and changes nothing. `given` has the starter's files.
+fn find_work<'a>(book: &Gradebook<'a>, given: &'a Tree, setup_digest: &str) -> Work<'a> {
+    let mut work = Work::default();
+    for (number, entry) in (1..).zip(&book.entries) {
+        warn(format_args!(
+            "{:>12} {}, upload {number}/{}",
+            "Reading",
+            entry.upload.student,
+            book.entries.len()
+        ));
+        if entry.upload.files.is_empty() {
+            work.missing.push(entry.upload.clone());
+            continue;
+        }
+        let arrival = Arrival::new(entry, book.selection, given);
+        match arrival.current_result(setup_digest) {
+            Some(score) => work.cached.push(score),
+            None => work.changed.push(arrival),
+        }
+    }
+    work
 }
 
 /// Fails unless `--no-sandbox` is given exactly if submissions are graded whose tests cannot run in the sandbox.
@@ -252,29 +298,6 @@ fn missing_software(selection: &Selection) -> Result<Option<String>> {
     let Err(unmet) = needs::provide(&Lab::load(selection.lab.folder.of_lab())?) else { return Ok(None) };
     warn(unmet.advice.trim_end());
     Ok(Some(unmet.to_string()))
-}
-
-/// Makes the first change of a run: marks the `changed` uploads and the `missing` ones as not graded, takes their old
-/// scores out of the class's files, and adds the `arrivals` to their students' histories.
-fn begin_grading(
-    arrivals: &[Arrival],
-    changed: &[Upload],
-    missing: &[Upload],
-    book: &mut Gradebook,
-    out: &Path,
-) -> Result<()> {
-    running::set_interruption_note(None);
-    book.prepare_results()?;
-    for upload in changed {
-        book.mark_waiting(upload)?;
-    }
-    for upload in missing {
-        book.mark_missing(upload)?;
-    }
-    for arrival in arrivals {
-        arrival.history.write(&results::student_dir(out, &arrival.upload.student))?;
-    }
-    class_files::class(out, book, &book.rows())
 }
 
 /// Fails if the name of an upload does not show whose it is.
@@ -321,59 +344,6 @@ fn lock_results(out: &Path) -> Result<Option<File>> {
     Ok(Some(dir))
 }
 
-/// Returns the parts that `--lab` names, or else those that were graded for `--assignment`, or else those of the last run.
-fn requested_selection(args: &Args, workspace: &Workspace) -> Result<Option<String>> {
-    if let Some(lab) = &args.lab {
-        return Ok(Some(Selection::parse_for_grading(workspace, lab)?.argument()));
-    }
-    if let Some(title) = &args.assignment
-        && let Some(selection) = titles::selection_of(&args.out, title)?
-    {
-        return Ok(Some(selection));
-    }
-    Ok(gradebook::stored_selection(&args.out))
-}
-
-/// Returns the parts to grade. Without `--lab`, these are the parts that earlier results of the submissions'
-/// lab already hold, or else the whole lab.
-fn choose_selection(args: &Args, workspace: &Workspace, class_uploads: &[Upload]) -> Result<Selection> {
-    if let Some(name) = &args.lab {
-        return Selection::parse_for_grading(workspace, name);
-    }
-    let stored = requested_selection(args, workspace)?;
-    if let Some(stored) = &stored
-        && stored.ends_with(Practical::ID)
-    {
-        let practical = Selection::parse_for_grading(workspace, stored)?;
-        let has_any_of =
-            |labs: &[Lab]| class_uploads.iter().any(|upload| !submissions::labs_in(upload, labs).is_empty());
-        let is_named = match &args.assignment {
-            Some(title) => titles::selection_of(&args.out, title)?.is_some(),
-            None => false,
-        };
-        if is_named || (has_any_of(slice::from_ref(&practical.lab)) && !has_any_of(&lab::all(workspace)?)) {
-            return Ok(practical);
-        }
-    }
-
-    let chosen = choose_lab(workspace, None, class_uploads);
-    // Single files and whole workspaces do not show their lab.
-    if let (Err(_), Some(title)) = (&chosen, &args.assignment)
-        && let Some(stored) = titles::selection_of(&args.out, title)?
-    {
-        return Selection::parse_for_grading(workspace, &stored);
-    }
-
-    let selection = chosen?;
-    if let Some(stored) = &stored
-        && stored.split(':').next() == Some(&selection.lab.short())
-        && !stored.ends_with(Practical::ID)
-    {
-        return Selection::parse(workspace, stored);
-    }
-    Ok(selection)
-}
-
 fn describe_isolation(isolation: Isolation) -> &'static str {
     match isolation {
         Isolation::Container => "this container, as an unprivileged user with network access",
@@ -382,50 +352,59 @@ fn describe_isolation(isolation: Isolation) -> &'static str {
     }
 }
 
-/// Applies new manual points, a new roster or `--accept` to earlier results, without grading anything.
+/// Writes the files of the class again, without grading anything.
 fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
-    let out = args.out.display();
-    let no_results = format!("{out} holds no results; next: name the submissions to grade");
-    let stored = requested_selection(args, workspace)?.with_context(|| no_results.clone())?;
-    if gradebook::stored_selection(&replaced::locate(&args.out, &stored)).is_none() {
-        let last = gradebook::stored_selection(&args.out).context(no_results)?;
-        bail!("{out} holds the results of lab {last}, not {stored}; next: omit --lab");
-    }
-    let selection = Selection::parse_for_grading(workspace, &stored)?;
+    let no_results = format!("{} holds no results; next: name the submissions to grade", args.out.display());
+    stored::stored_selection(&args.out).context(no_results.clone())?;
+    let selection = assignment::known_selection(args, workspace)?.context(no_results)?;
     ensure_right_isolation(args, &selection)?;
 
     let roster = args.roster.as_deref().map(Roster::read).transpose()?;
-    let standard = Standard::current(workspace, &selection, args, None)?;
-    let mut book = open_gradebook(args, workspace, &selection, &standard, Vec::new(), roster)?;
-    book.keep_last_standard();
+    let overrides = overrides::read(&args.out, &known_students(args, workspace, roster.as_ref())?)?;
+    let mut book = open_gradebook(args, workspace, &selection, &[], roster)?;
+    book.keep_last_dependencies();
+    // Deriving the starter takes a while, and only reading an override needs it.
+    let given =
+        if overrides.is_empty() { Tree::new() } else { Starters::of(workspace, &selection.lab)?.given };
+    let without_result = book.compare_overrides(overrides, &given)?;
+    book.load_manual_points(&args.manual)?;
     let accepted = book.uploads_of(&args.accept)?;
+
     book.prepare_results()?;
+    for record in without_result {
+        results::not_graded(&results::student_dir(&args.out, &record.student), &record)?;
+    }
     book.accept(&accepted)?;
-    class_files::class(&args.out, &book, &book.rows())?;
-    finish(&args.out, &book, &format!("the results of lab {stored} were updated without grading"))
+    finish(
+        &args.out,
+        &book,
+        &format!("the results of lab {} were updated without grading", selection.argument()),
+    )
 }
 
-/// Opens the results with the settings in `args`. A wrong input changes no results.
+/// Opens the results with the settings in `args`, for a run whose download has these `uploads`.
 fn open_gradebook<'a>(
     args: &'a Args,
     workspace: &Workspace,
     selection: &'a Selection,
-    standard: &Standard,
-    uploads: Vec<Upload>,
+    uploads: &[Upload],
     roster: Option<Roster>,
 ) -> Result<Gradebook<'a>> {
+    let standard = assignment::standard(args, workspace, selection)?;
+    assignment::ensure_title_is_of_these_results(args)?;
     let mut book = Gradebook::open(&args.out, selection, uploads, roster, args.assignment.clone())?;
     book.overwrite = args.overwrite;
     book.imports_labs = graded_starter::has_imports(workspace, &selection.lab)?;
-    book.standard = standard.clone();
-    book.load_manual_points(args.manual.as_deref())?;
+    book.standard = standard;
     Ok(book)
 }
 
-/// Completes the students' reports and the page about the class. Prints the warnings, the tables and `summary`, and
+/// Writes the files of the class and the students' reports. Prints the warnings, the tables and `summary`, and
 /// returns the exit status.
 fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     let rows = book.rows();
+    class_files::class(out, book, &rows)?;
+    class_files::blank_sheet(out, &rows)?;
     class_files::reports(out, book, &rows)?;
     let feedback = book.feedback(&rows);
     let archives = results::reports_archive::write(out, book.selection, &feedback.reports)?;
@@ -433,12 +412,13 @@ fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     let page_path = out.join(results::CLASS_PAGE);
     files::write(&page_path, page.html())?;
 
-    for warning in book.warnings(&rows)?.into_iter().chain(gradebook::warnings::about_feedback(&feedback)) {
+    for warning in book.warnings(&rows).into_iter().chain(gradebook::warnings::about_feedback(&feedback)) {
         warn(format_args!("warning: {warning}"));
     }
     let table = class_files::table::text(&book.selection.lab, &rows.iter().collect::<Vec<_>>());
     show::out(&format!("{table}\n{}", page.first_rows()));
     show::out(&format!("{summary}\nresults: {}\nclass: {}\n{archives}", out.display(), page_path.display()));
+    show::out(&last_line(&rows));
 
     let errors = gradebook::warnings::missing_scores(&rows);
     for error in &errors {
@@ -447,29 +427,24 @@ fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     Ok(if errors.is_empty() { 0 } else { NOT_GRADED_STATUS })
 }
 
+/// Returns the line that counts the exported `rows`, and among them those with 0 for lack of an upload.
+fn last_line(rows: &[SubmissionScore]) -> String {
+    let exported = Vec::from_iter(rows.iter().filter(|row| row.is_exported()));
+    let zeros = exported.iter().filter(|row| row.is_absent() && row.total() == Some(Points::ZERO)).count();
+    format!(
+        "exported: {} of {}; {zeros} with 0 for lack of an upload\n",
+        exported.len(),
+        show::count(rows.len(), "student")
+    )
+}
+
+/// Returns what the course, the results and the `roster` of this run reveal about a class's uploads.
+fn known_students(args: &Args, workspace: &Workspace, roster: Option<&Roster>) -> Result<KnownClass> {
+    let roster = saved::read_roster(&args.out, roster.cloned())?;
+    Ok(known_class(workspace)?.with_students(&args.out, roster.as_ref()))
+}
+
 /// Returns what the course alone reveals about a class's uploads.
 pub fn known_class(workspace: &Workspace) -> Result<KnownClass> {
     Ok(KnownClass::new(lab::all(workspace)?.into_iter().map(|lab| lab.folder.name).collect()))
-}
-
-/// Returns the lab named by `--lab` or, without that flag, the only lab that the submissions contain.
-pub fn choose_lab(workspace: &Workspace, name: Option<&str>, class_uploads: &[Upload]) -> Result<Selection> {
-    if let Some(name) = name {
-        return Selection::parse(workspace, name);
-    }
-    let labs = lab::all(workspace)?;
-    let mut found: BTreeMap<String, &Lab> = BTreeMap::new();
-    for upload in class_uploads {
-        found.extend(submissions::labs_in(upload, &labs).into_iter().map(|lab| (lab.short(), lab)));
-    }
-    let names: Vec<&str> = found.keys().map(String::as_str).collect();
-    match found.values().next() {
-        Some(lab) if found.len() == 1 => Ok(Selection::whole((*lab).clone())),
-        Some(_) => {
-            bail!("the submissions contain the labs {}; next: choose one with --lab", names.join(", "))
-        }
-        None => bail!(
-            "no submission contains a lab's directory; next: specify the lab or the practical with --lab"
-        ),
-    }
 }

@@ -7,9 +7,10 @@ mod languages;
 mod pairs;
 
 use crate::teach::bugs::variant;
+use crate::teach::grade::assignment::choose_lab;
 use crate::teach::grade::download::uploads;
+use crate::teach::grade::known_class;
 use crate::teach::grade::submission::submissions::{self, Submission};
-use crate::teach::grade::{choose_lab, known_class};
 use crate::teach::starter::whole_file::solved_files;
 use crate::teach::starter::{self, unfinished, whole_file};
 use crate::workspace::paths::Paths;

@@ -108,16 +108,18 @@ fn page_counts_students_by_cause() {
         "2 students: undoing step 3 is exact (one of 2 wordings) Part B, 01-counter/part-b.md",
         "1 student: Part A: count a step Part A, 01-counter/part-a.md",
         "1 student: It counts. Part B, 01-counter/part-b.md",
+        "6 students without an exported score",
     ];
     assert_eq!(closed_rows(&page), expected);
     for text in [
-        "counts 6 students. It omits 1 whose score is not exported",
+        "counts 6 students. It omits 1 whose tests have no score",
+        "fay: not marked yet in the manual points gus: held back: a damaged archive",
         "anna lost 5 points (7) a step counts once (7) no step counts twice boris",
         // The median, and the students below 25%, below 50%, below 75%, below 100%, and with all points.
         "Part A 1 of 3 0 4 0 0 2",
         "Part B 0 of 3 5 0 0 0 1",
         "All tests 1 of 6 4 0 1 0 1",
-        "With manual points 2 of 10 3 2 1 0 0",
+        "With manual points 4 of 10 0 1 0 0 0",
     ] {
         assert!(text_of(&page).contains(text), "{text}: {page}");
     }
@@ -241,11 +243,4 @@ fn page_follows_grading_and_a_regrade_says_what_changed() {
         assert!(second.stderr.contains(text), "{text}: {}", second.stderr);
     }
     assert_eq!(second.stderr.matches("Regraded").count(), 1, "{}", second.stderr);
-
-    // The page is set aside together with the reports that it links to.
-    let page = class.result("class.html");
-    class.grade(&["--lab", "01:a-a"]).expect(0, &[]);
-
-    assert_eq!(class.result("replaced/01/class.html"), page);
-    assert!(!class.result("class.html").contains("Part B"), "{}", class.result("class.html"));
 }

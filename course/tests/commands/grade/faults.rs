@@ -161,12 +161,10 @@ fn a_compiler_that_is_always_killed_leaves_no_score_until_the_command_is_repeate
     });
     result.expect(3, &["not graded: the compiler did not finish", "1 submission of lab 01"]);
     assert_eq!(class.points()["ben_1002"], "");
-    for file in ["canvas.csv", "tests.csv", "junit.xml"] {
+    for file in ["tests.csv", "junit.xml"] {
         assert!(class.result(file).contains("ada") && !class.result(file).contains("ben"), "{file}");
     }
-    let mut files: Vec<_> =
-        fs::read_dir(class.path("results/students/ben_1002")).unwrap().flatten().collect();
-    files.retain(|file| file.file_name() != "uploads");
+    let files: Vec<_> = fs::read_dir(class.path("results/students/ben_1002")).unwrap().flatten().collect();
     assert!(files.len() == 1 && files[0].file_name() == "not-graded.json", "{files:?}");
 
     class.grade(&["--lab", "1", "--limit", "60"]).expect(0, &["2 submissions"]);
@@ -194,7 +192,7 @@ fn a_failed_regrade_keeps_the_old_result_but_does_not_export_it() {
     result.expect(3, &["not graded: the compiler did not finish"]);
     assert_eq!(class.result("students/ben_1002/marks.json"), old_result);
     assert!(!Path::new(&class.path("results/students/ben_1002/index.html")).exists());
-    assert!(!class.result("canvas.csv").contains("ben"));
+    assert_eq!(class.totals(), ["ada_1001: 6"]);
 }
 
 #[test]
@@ -285,7 +283,7 @@ fn interrupted_grading_resumes_with_the_same_results() {
     let mut killed = Program::start(&mut fixture::command(class.course.root(), &arguments));
     killed.stderr.wait_for("Graded 2-right");
     killed.child.stop();
-    class.await_locks_of_killed_run();
+    class.await_locks_of_killed_run(&results);
     // The kill only sometimes interrupts a write, which leaves a file like these.
     for file in [".71-8.tmp", "students/2-wrong/.71-9.tmp"] {
         fs::write(Path::new(&results).join(file), "{").unwrap();

@@ -13,22 +13,22 @@ fn report_shows_the_design_with_the_rubric_and_the_manual_points() {
     class.course.split_handout();
     class.course.replace("01-counter/background.md", "---\n\n", rubric);
     let right = class.course.read(FILE);
-    class.submit(&format!("anna/{FILE}"), &right);
-    class.submit("anna/01-counter/src/design/DESIGN.md", "# Mine\n<script>one</script>\n");
+    class.submit(&format!("anna_1001_50_work/{FILE}"), &right);
+    class.submit("anna_1001_50_work/01-counter/src/design/DESIGN.md", "# Mine\n<script>one</script>\n");
     class.submit("boben_1002_51_counter.rs", &right);
     class.submit("boben_1002_52_DESIGN.md", "First attempt");
     class.submit("boben_1002_53_DESIGN-1.md", "Second attempt");
-    class.submit(&format!("cy/{FILE}"), &right);
-    class.submit("cy/02-other/src/DESIGN.md", "Another lab");
+    class.submit(&format!("cy_1003_54_work/{FILE}"), &right);
+    class.submit("cy_1003_54_work/02-other/src/DESIGN.md", "Another lab");
     class.grade(&["--lab", "1"]).expect(0, &["3 submissions"]);
 
     let report = |name: &str| class.result(&format!("students/{name}/index.html"));
-    assert!(report("anna").contains("<pre># Mine\n&lt;script&gt;one"), "{}", report("anna"));
-    assert!(report("anna").contains("<td>All is explained.</td>"));
-    assert!(!report("anna").contains("All pages"), "the rubric includes the page's closing links");
+    assert!(report("anna_1001").contains("<pre># Mine\n&lt;script&gt;one"), "{}", report("anna_1001"));
+    assert!(report("anna_1001").contains("<td>All is explained.</td>"));
+    assert!(!report("anna_1001").contains("All pages"), "the rubric includes the page's closing links");
     assert!(report("boben_1002").contains("Second attempt"));
-    assert!(report("cy").contains("No DESIGN.md was submitted"));
-    class.expect_points(&[("anna", 6), ("boben_1002", 6), ("cy", 6)]);
+    assert!(report("cy_1003").contains("No DESIGN.md was submitted"));
+    class.expect_points(&[("anna_1001", 6), ("boben_1002", 6), ("cy_1003", 6)]);
 
     let manual = class.path("manual.csv");
     let arguments = ["grade", "--manual", &manual, "--out", &class.path("results")];
@@ -40,9 +40,9 @@ fn report_shows_the_design_with_the_rubric_and_the_manual_points() {
     class.course.course(&arguments).expect(0, &["total/10", "9.5"]);
 
     // A new design is shown without testing the unchanged code again.
-    class.submit("anna/01-counter/src/design/DESIGN.md", "Revised");
+    class.submit("anna_1001_50_work/01-counter/src/design/DESIGN.md", "Revised");
     assert!(class.grade(&[]).expect(0, &["9.5"]).stderr.contains("Cached anna"));
     for text in ["Revised", "9.5 of 10 points", "3.5/4", "&lt;b&gt;Good"] {
-        assert!(report("anna").contains(text), "{text}: {}", report("anna"));
+        assert!(report("anna_1001").contains(text), "{text}: {}", report("anna_1001"));
     }
 }

@@ -75,17 +75,20 @@ fn grade_gives_the_archive_of_submit_its_score_under_any_name() {
         "ben_LATE_1002_50002_01-counter (1)-2.zip",
         "Cy Do_13_assignsubmission_file/01-counter(3).zip",
         "Di Ek_14_assignsubmission_file_01-counter.zip",
-        "eve.ZIP",
+        "eve_1005_50005_work.ZIP",
     ] {
         class.submit(name, "");
         fs::copy(&archive, class.path(&format!("class/{name}"))).unwrap();
     }
-    // Gradescope extracts the archive.
-    zip::ZipArchive::new(File::open(&archive).unwrap()).unwrap().extract(class.path("class/fay")).unwrap();
+    // Gradescope extracts the archive, as may an instructor.
+    zip::ZipArchive::new(File::open(&archive).unwrap())
+        .unwrap()
+        .extract(class.path("class/fay_1006_50006_work"))
+        .unwrap();
     class.grade(&[]).expect(0, &[]);
-    let students = ["ada_1001", "ben_1002", "Cy Do_13", "Di Ek_14", "eve", "fay"];
+    let students = ["ada_1001", "ben_1002", "Cy Do_13", "Di Ek_14", "eve_1005", "fay_1006"];
     class.expect_points(&students.map(|student| (student, 3)));
-    assert!(class.result("students/fay/index.html").contains("My design"));
+    assert!(class.result("students/fay_1006/index.html").contains("My design"));
 }
 
 #[test]
@@ -124,17 +127,17 @@ fn doubtful_upload_is_exported_only_while_it_is_accepted() {
     for text in ["ada_1001 is held back", "no module declares", "course submit 01", "--accept ada_1001"] {
         assert!(held.expect(3, &["held back"]).stderr.contains(text), "{text}: {}", held.stderr);
     }
-    assert!(class.result("canvas.csv").ends_with("Possible,,,6\nben,1002,,6\n"));
+    assert_eq!(class.totals(), ["ben_1002: 6"]);
     assert_eq!(class.points()["ada_1001"], "");
     assert!(!class.result("tests.csv").contains("ada") && !class.result("junit.xml").contains("ada"));
     let hosted: serde_json::Value =
         serde_json::from_str(&class.result("students/ada_1001/gradescope.json")).unwrap();
     assert!(hosted["output"].as_str().unwrap().starts_with("This score may be too low: counter (1)-1.rs"));
 
-    update(&["--accept", "ada_101"]).expect_usage_error(&["who has no submission"]);
+    update(&["--accept", "ada_101"]).expect_usage_error(&["matches no student"]);
     update(&["--accept", "1002"]).expect(3, &["held back"]);
     update(&["--accept", "ada_1001"]).expect(0, &["accepted although"]);
-    assert!(class.result("canvas.csv").ends_with("ada,1001,,1\nben,1002,,6\n"));
+    assert_eq!(class.totals(), ["ada_1001: 1", "ben_1002: 6"]);
 
     // The acceptance survives a regrade of the same upload, but not another upload.
     class.grade(&["--lab", "1", "--limit", "30"]).expect(0, &[]);
@@ -148,7 +151,7 @@ fn doubtful_upload_is_exported_only_while_it_is_accepted() {
     marks["format"] = 3.into();
     fs::write(&path, marks.to_string()).unwrap();
     update(&["--accept", "1002"]).expect(0, &[]);
-    assert!(class.result("canvas.csv").contains("ada,1001,,1\n"));
+    assert_eq!(class.totals(), ["ada_1001: 1", "ben_1002: 6"]);
 }
 
 #[test]
@@ -198,7 +201,7 @@ fn stray_file_holds_back_only_an_imperfect_score_and_the_others_get_reports() {
 
     for _fresh_and_cached in 0..2 {
         class.grade(&["--seeds", &seeds]).expect(3, &["has 2 reports", "only after the last deadline"]);
-        assert!(class.result("canvas.csv").ends_with("Possible,,,6\nada,1001,,6\ncy,1003,,6\n"));
+        assert_eq!(class.totals(), ["ada_1001: 6", "cy_1003: 6"]);
         assert_eq!(
             class.result("students/ada_1001/index.html").matches("scratch.rs is not compiled").count(),
             1
@@ -207,11 +210,8 @@ fn stray_file_holds_back_only_an_imperfect_score_and_the_others_get_reports() {
     }
 
     // A correction that arrives by mail is returned through the submission in Canvas.
-    fs::write(class.path("ben_1002.zip"), zipped(&[right])).unwrap();
-    let results = class.path("results");
-    let regrade =
-        ["grade", &class.path("ben_1002.zip"), "--out", &results, "--seeds", &seeds, "--accept", "1004"];
-    class.course.course(&regrade).expect(0, &["has 4 reports"]);
+    fs::write(class.path("results/override/ben_1002.zip"), zipped(&[right])).unwrap();
+    class.grade(&["--accept", "1004"]).expect(0, &["has 4 reports"]);
     assert_eq!(reports()[1], "ben_1002_52_report.zip");
 }
 

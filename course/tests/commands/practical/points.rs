@@ -222,7 +222,7 @@ fn submit_and_grade_agree_and_keep_the_lab_apart() {
     assert!(course.read("results/students/both/index.html").contains("Tasks without points"));
 
     std::fs::remove_dir_all(course.path("class/cheater")).unwrap();
-    grade(&[]).expect(0, &["of lab 01 graded"]);
-    let grades = course.read("results/grades.csv");
+    course.course(&["grade", "class", "--out", "lab"]).expect(0, &["of lab 01 graded"]);
+    let grades = course.read("lab/grades.csv");
     assert!(grades.contains("both,01-counter,6,6"), "{grades}");
 }

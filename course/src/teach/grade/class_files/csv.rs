@@ -31,7 +31,7 @@ pub fn grades(lab: &Lab, all: &[&SubmissionScore]) -> String {
         });
         fields.extend([
             score.manual_points().map(|points| points.to_string()).unwrap_or_default(),
-            cell(score, score.total()),
+            total(score),
             score.total_possible().to_string(),
             score.comment().to_owned(),
         ]);
@@ -46,6 +46,20 @@ pub fn cell(score: &SubmissionScore, points: impl Into<Points>) -> String {
         Some(_) => String::new(),
         None => points.into().to_string(),
     }
+}
+
+/// Formats a student's total, or returns an empty cell if there is none.
+pub fn total(score: &SubmissionScore) -> String {
+    score.total().map(|total| total.to_string()).unwrap_or_default()
+}
+
+/// Returns a sheet of manual points that has a row for each student, and no points.
+pub fn blank_sheet(all: &[SubmissionScore]) -> String {
+    let mut out = line(&["student", "bonus", "late", "comment"].map(str::to_owned));
+    for score in all {
+        out.push_str(&line(&[score.student.as_str(), "", "", ""].map(str::to_owned)));
+    }
+    for_excel(out)
 }
 
 /// Returns `tests.csv`, which has one row per student and test.

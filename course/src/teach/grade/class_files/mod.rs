@@ -4,9 +4,10 @@
 //! RESULTS/table.txt        the summary table that `grade` prints
 //! RESULTS/class.html       what the class got wrong, and the distribution of points
 //! RESULTS/grades.csv       one row per student
-//! RESULTS/canvas.csv       for import into Canvas, if any student has a Canvas ID
-//! RESULTS/moodle.csv       for import into Moodle, if any student has a Moodle ID
+//! RESULTS/canvas.csv       for import into Canvas, if the roster is from there
+//! RESULTS/moodle.csv       for import into Moodle, if the roster is from there
 //! RESULTS/*-reports.zip    the students' reports, for upload to Canvas or Moodle
+//! RESULTS/blank-sheet.csv  a sheet of manual points to start from, which is written only once
 //! RESULTS/tests.csv        one row per student and test
 //! RESULTS/results.json     all scores and test output
 //! RESULTS/junit.xml        for tools that display JUnit reports
@@ -18,10 +19,12 @@ pub(crate) mod page;
 pub(crate) mod platforms;
 pub(crate) mod table;
 
+use crate::teach::grade::gradebook::importable::Export;
 use crate::teach::grade::gradebook::{Gradebook, history};
+use crate::teach::grade::platform::account::Platform;
 use crate::teach::grade::results::{
-    CLASS_PAGE, directory_name, json_or_remove, junit, pretty_json, remove, remove_reports, report,
-    reports_archive, student, student_dir,
+    self, CLASS_PAGE, directory_name, junit, pretty_json, remove, remove_reports, report, reports_archive,
+    student, student_dir,
 };
 use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::Result;
@@ -49,24 +52,50 @@ pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<(
     reports_archive::remove(out)?;
     remove(&out.join(CLASS_PAGE))?;
     // The history comes first, so that it has every score that can be imported.
-    let history = book.history_with(rows)?;
-    json_or_remove(&out.join(history::FILE), &history, history.is_empty())?;
+    let export = book.export(rows);
+    let history = book.history_with(export.as_ref());
+    if !history.is_empty() {
+        results::json(&out.join(history::FILE), &history)?;
+    }
     files::write(&out.join("table.txt"), table::text(lab, all))?;
     files::write(&out.join("grades.csv"), csv::grades(lab, all))?;
-    for (file, text) in
-        [("canvas.csv", platforms::canvas(book, rows)?), ("moodle.csv", platforms::moodle(book, rows)?)]
-    {
-        if let Some(text) = text {
-            files::write(&out.join(file), &text)?;
-        }
-    }
+    write_export(out, book, export)?;
     files::write(&out.join("tests.csv"), csv::tests(&graded))?;
     files::write(&out.join("results.json"), pretty_json(&results)?)?;
     files::write(&out.join("junit.xml"), junit::text(&graded))
 }
 
+/// Writes the file for the platform of `export`, and removes any other, because it would be stale.
+fn write_export(out: &Path, book: &Gradebook, export: Option<Export<'_>>) -> Result<()> {
+    let canvas = out.join("canvas.csv");
+    let moodle = out.join("moodle.csv");
+    match export {
+        Some(export) if export.platform == Platform::Canvas => {
+            files::write(&canvas, platforms::canvas(&export))?;
+            remove(&moodle)
+        }
+        Some(export) => {
+            files::write(&moodle, platforms::moodle(book, export))?;
+            remove(&canvas)
+        }
+        None => {
+            remove(&canvas)?;
+            remove(&moodle)
+        }
+    }
+}
+
+/// Writes the blank sheet of manual points to `out`, unless it exists, because the instructor may have filled it in.
+pub fn blank_sheet(out: &Path, rows: &[SubmissionScore]) -> Result<()> {
+    let path = out.join("blank-sheet.csv");
+    if path.exists() { Ok(()) } else { files::write(&path, csv::blank_sheet(rows)) }
+}
+
 fn graded_row(row: &SubmissionScore) -> Value {
     let mut value = json!(row);
+    if let Some(reason) = row.left_out {
+        value["not_exported"] = json!(reason);
+    }
     value["total"] = json!(row.total());
     value["total_possible"] = json!(row.total_possible());
     value
@@ -76,13 +105,12 @@ fn not_graded_row(row: &SubmissionScore) -> Value {
     json!({ "student": row.student, "account": row.account, "reason": row.not_graded, "datetime": row.datetime })
 }
 
-/// Rewrites the students' reports with their manual points, and removes the outdated ones once the class has a newer
-/// result.
+/// Rewrites the students' reports with their manual points, and removes those whose score does not count.
 ///
 /// A member of a group and a student who submitted nothing have no upload of their own. They get a report only if the
 /// instructor has entered something for them.
 pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<()> {
-    for student in book.outdated_uploads() {
+    for student in book.uploads_without_report() {
         remove_reports(&student_dir(out, student))?;
     }
 
@@ -94,9 +122,8 @@ pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result
         }
     }
 
-    let scores = book.scores_by_upload();
     for row in rows.iter().filter(|row| row.not_graded.is_none()) {
-        if let Some(&score) = scores.get(row.student.as_str()) {
+        if let Some(score) = book.score_of(&row.student) {
             let score = SubmissionScore { manual: row.manual.clone(), ..score.clone() };
             report(&student_dir(out, &row.student), book.selection, &score)?;
             continue;

@@ -27,10 +27,12 @@ const RANGES: [&str; 5] = ["below 25%", "25% to 49%", "50% to 74%", "75% to 99%"
 /// The page about one assignment.
 pub struct ClassPage<'a> {
     book: &'a Gradebook<'a>,
-    /// The students who have submitted something, and whose score is exported.
+    /// The students who have submitted something, and whose tests have a score.
     counted: Vec<&'a SubmissionScore>,
     /// The number of students whose result is held back, outdated or not graded.
-    not_exported: usize,
+    not_graded: usize,
+    /// The students who are not exported, for any reason.
+    not_exported: Vec<&'a SubmissionScore>,
     /// The number of students who have submitted nothing.
     absent: usize,
     /// The rows by their kind, and within a kind by their number of students.
@@ -56,14 +58,15 @@ impl<'a> ClassPage<'a> {
     /// Counts the failures in `scores`, which are the rows of `book`.
     pub fn new(book: &'a Gradebook<'a>, scores: &'a [SubmissionScore]) -> Result<Self> {
         let lab = &book.selection.lab;
-        let exported: Vec<&SubmissionScore> =
+        let graded: Vec<&SubmissionScore> =
             scores.iter().filter(|score| score.not_graded.is_none()).collect();
         let counted: Vec<&SubmissionScore> =
-            exported.iter().copied().filter(|score| !score.tests.is_empty()).collect();
+            graded.iter().copied().filter(|score| !score.tests.is_empty()).collect();
         Ok(ClassPage {
             book,
-            not_exported: scores.len() - exported.len(),
-            absent: exported.len() - counted.len(),
+            not_graded: scores.len() - graded.len(),
+            not_exported: scores.iter().filter(|score| !score.is_exported()).collect(),
+            absent: graded.len() - counted.len(),
             rows: rows(lab, &counted),
             counted,
             part_pages: part_pages(lab)?,
@@ -88,9 +91,9 @@ impl<'a> ClassPage<'a> {
         let title = escape_html(&self.book.selection.title());
         let mut out = format!("{PREAMBLE}<title>{title}, the class</title>\n<h1>{title}</h1>\n");
         out.push_str(&format!(
-            "<p>This page counts {}. It omits {} whose score is not exported, and {} who submitted nothing.</p>\n",
+            "<p>This page counts {}. It omits {} whose tests have no score, and {} who submitted nothing.</p>\n",
             show::count(self.counted.len(), "student"),
-            self.not_exported,
+            self.not_graded,
             self.absent
         ));
         out.push_str("<p>A student counts once in each row. Opening a row shows the students' names.</p>\n");
@@ -110,7 +113,23 @@ impl<'a> ClassPage<'a> {
         if !self.counted.is_empty() {
             out.push_str(&self.distribution());
         }
-        out
+        out + &self.not_exported_html()
+    }
+
+    /// Returns the row that has each student who is not exported, with the reason. It is empty if there is none.
+    fn not_exported_html(&self) -> String {
+        if self.not_exported.is_empty() {
+            return String::new();
+        }
+        let count = show::count(self.not_exported.len(), "student");
+        let mut out = format!(
+            "<h2>Not exported</h2>\n<details>\n<summary><b>{count}</b> without an exported score</summary>\n<ul>\n"
+        );
+        for score in &self.not_exported {
+            let reason = score.not_graded.as_deref().or(score.left_out).unwrap_or_default();
+            out.push_str(&format!("<li>{}: {}\n", escape_html(&score.student), escape_html(reason)));
+        }
+        out + "</ul>\n</details>\n"
     }
 
     fn row_html(&self, row: &Row<'_>) -> String {
@@ -128,7 +147,7 @@ impl<'a> ClassPage<'a> {
         for Student { score, failures } in &row.students {
             out.push_str(&format!(
                 "<li><a href=\"{STUDENTS}/{}/index.html\">{}</a> lost {}",
-                percent_encoded(&single_component(self.book.upload_name(score))),
+                percent_encoded(&single_component(score.upload_name())),
                 escape_html(&score.student),
                 show::count(failures.lost_points() as usize, "point")
             ));
@@ -154,8 +173,10 @@ impl<'a> ClassPage<'a> {
 
         let earned = self.counted.iter().map(|score| Points::from(score.points)).collect();
         out.push_str(&distribution_row("All tests", earned, Points::from(lab.points())));
-        if let Some(score) = self.counted.iter().find(|score| score.manual.is_some()) {
-            let totals = self.counted.iter().map(|score| score.total()).collect();
+        if let Some(score) =
+            self.counted.iter().find(|score| score.manual.is_some() && score.total().is_some())
+        {
+            let totals = self.counted.iter().filter_map(|score| score.total()).collect();
             out.push_str(&distribution_row("With manual points", totals, score.total_possible()));
         }
         out + "</table></div>\n"

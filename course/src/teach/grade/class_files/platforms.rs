@@ -5,44 +5,32 @@
 
 use super::csv::for_excel;
 use crate::teach::grade::gradebook::Gradebook;
-use crate::teach::grade::platform::account::Platform;
-use crate::teach::grade::scores::score::SubmissionScore;
-use anyhow::Result;
+use crate::teach::grade::gradebook::importable::Export;
 use simnet::lab::operations::csv::line;
 
 /// The heading of the instructor's comments in `moodle.csv`. Moodle ignores it. Under Moodle's own heading, the column
 /// would replace the feedback of every student in the file, even where it is empty.
 const MOODLE_COMMENT: &str = "Manual comment";
 
-/// Returns `canvas.csv`, or `None` if no student has a Canvas ID.
+/// Returns `canvas.csv`.
 ///
 /// Canvas requires the columns `Student`, `ID` and `Section` in this order, and finds a student by the ID. It
 /// treats every further column as an assignment, and uses `Points Possible` only to create a new assignment.
-pub fn canvas(book: &Gradebook, rows: &[SubmissionScore]) -> Result<Option<String>> {
-    let export = book.export(rows, Platform::Canvas)?;
-    if export.scores.is_empty() && export.left_out.is_empty() {
-        return Ok(None);
-    }
-
-    let (title, _) = book.canvas_column()?;
-    let mut text = line(&["Student", "ID", "Section", &title].map(str::to_owned));
+pub fn canvas(export: &Export<'_>) -> String {
+    let mut text = line(&["Student", "ID", "Section", export.heading].map(str::to_owned));
     text += &line(&["Points Possible", "", "", &export.max.to_string()].map(str::to_owned));
     for score in &export.scores {
         let account = score.account;
         text += &line(&[account.name.clone(), account.id.clone(), String::new(), score.points.to_string()]);
     }
-    Ok(Some(for_excel(text)))
+    for_excel(text)
 }
 
-/// Returns `moodle.csv`, or `None` if no student has a Moodle ID.
+/// Returns `moodle.csv`.
 ///
 /// Moodle's grading worksheet requires the identifier, the grade and its modification time. The email address is for
 /// the gradebook's own CSV import, which does not know the identifiers.
-pub fn moodle(book: &Gradebook, rows: &[SubmissionScore]) -> Result<Option<String>> {
-    let mut export = book.export(rows, Platform::Moodle)?;
-    if export.scores.is_empty() && export.left_out.is_empty() {
-        return Ok(None);
-    }
+pub fn moodle(book: &Gradebook, mut export: Export<'_>) -> String {
     let email = |account| book.member(account).map(|member| member.email.clone()).unwrap_or_default();
     // The gradebook's import gives the grade in a row without an address to the student in the previous row. If such a
     // row comes first, it rejects the file instead.
@@ -72,16 +60,13 @@ pub fn moodle(book: &Gradebook, rows: &[SubmissionScore]) -> Result<Option<Strin
         }
         text += &line(&fields);
     }
-    Ok(Some(for_excel(text)))
+    for_excel(text)
 }
 
 /// Returns the text before a participant's number. Moodle removes a prefix of fixed length, which depends on the
 /// language.
 fn identifier_prefix<'a>(book: &'a Gradebook) -> &'a str {
-    match book.roster.as_ref().and_then(|roster| roster.members.first()) {
-        Some(member) if member.account.platform == Platform::Moodle => {
-            member.identifier.trim_end_matches(|character: char| character.is_ascii_digit())
-        }
-        _ => "Participant ",
-    }
+    let first = book.roster.as_ref().and_then(|roster| roster.members.first());
+    first
+        .map_or("", |member| member.identifier.trim_end_matches(|character: char| character.is_ascii_digit()))
 }

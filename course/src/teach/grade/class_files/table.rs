@@ -1,6 +1,6 @@
 //! Generates the summary table for the instructor.
 
-use super::csv::cell;
+use super::csv::{cell, total};
 use crate::teach::grade::scores::score::SubmissionScore;
 use course_run::lab::Lab;
 use simnet::lab::result::table;
@@ -24,7 +24,7 @@ pub fn text(lab: &Lab, all: &[&SubmissionScore]) -> String {
         row.push(cell(score, score.points));
         if with_manual_points.is_some() {
             row.push(score.manual_points().map(|points| points.to_string()).unwrap_or_default());
-            row.push(cell(score, score.total()));
+            row.push(total(score));
         }
         row.push(sanitized(&score.remark()));
         table.add_row(row);

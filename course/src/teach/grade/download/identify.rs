@@ -64,12 +64,6 @@ impl KnownClass {
         self.names.entry((account.platform, account.id.clone())).or_default().push(account.name.clone());
     }
 
-    /// Whether `name` is that of a row, or of a student or a group on the roster.
-    pub fn has_student(&self, name: &str) -> bool {
-        self.rows.contains(&account::normalized(name))
-            || self.roster.as_ref().is_some_and(|roster| !roster.owners(name, None).is_empty())
-    }
-
     /// Returns the one of a file's `readings` that names a known group or student.
     fn choose<'r>(&self, readings: &'r [DownloadName]) -> Option<&'r DownloadName> {
         let Some(roster) = &self.roster else {

@@ -27,6 +27,11 @@ pub struct UploadedFile {
 }
 
 impl Upload {
+    /// Returns an upload without files, which only identifies a student.
+    pub fn named(student: &str, account: Option<&Account>) -> Self {
+        Upload { student: student.to_owned(), account: account.cloned(), files: Vec::new() }
+    }
+
     /// Returns what distinguishes this student from all others.
     pub fn key(&self) -> StudentKey {
         account::key(&self.student, self.account.as_ref())

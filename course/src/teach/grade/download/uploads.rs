@@ -23,6 +23,10 @@ pub struct Download {
     pub missing: Vec<Upload>,
     /// The names of the files that may belong to another account than that of their upload.
     pub ambiguous: Vec<String>,
+    /// The names of the uploads that lie beside those of a platform, but did not come from there.
+    pub added: Vec<String>,
+    /// The names of the files that are no uploads, such as a roster.
+    pub ignored: Vec<String>,
     /// The private directories into which `.zip` downloads were extracted. Dropping them deletes the files.
     _extracted: Vec<TempDir>,
 }
@@ -37,16 +41,11 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
     let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let has_platform_name = account::parse(&name_of(&real))
         .is_some_and(|name| real.is_file() || name.account.platform == Platform::Moodle);
-    let mut entries = if has_platform_name && real.exists() {
-        vec![real.clone()]
-    } else {
-        open(path, known, &mut extracted)?
-    };
-    if is_named_like_a_row(&real, &entries, known) {
-        entries = vec![real];
-    } else if is_work_of_one_student(&entries, known) {
+    let entries =
+        if has_platform_name && real.exists() { vec![real] } else { open(path, known, &mut extracted)? };
+    if is_work_of_one_student(&entries, known) {
         bail!(
-            "{} contains the work of one student, not a class; next: name it after the student, as in anna.zip, put it into a directory, and grade that",
+            "{} contains the work of one student, not a class; next: name it after the student, as in anna.zip, put it into a directory, and grade that; if the class is already graded, put it into override/ in the results instead, and grade the whole class again",
             path.display()
         );
     }
@@ -61,6 +60,9 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
     listings.push(others);
 
     let download = grouped(listings, known)?;
+    for file in &download.ignored {
+        warn(format_args!("ignored {file}: not a directory or an archive"));
+    }
     if download.uploads.is_empty() {
         bail!(
             "{} contains no submissions; expected one directory, .zip or .tar.gz per student",
@@ -70,11 +72,14 @@ pub fn all(path: &Path, known: &KnownClass) -> Result<Download> {
     Ok(Download { _extracted: extracted, ..download })
 }
 
-/// Whether `path`, which has these entries, is a new upload of a student with a row or on the roster.
-fn is_named_like_a_row(path: &Path, entries: &[PathBuf], known: &KnownClass) -> bool {
-    let name = name_of(path);
-    let student = archive::stem(&name).unwrap_or(&name);
-    known.has_student(student) && (has_sources(entries, known) || possible_uploads(entries).len() == 1)
+/// Returns one upload per student among the entries of `dir`, which need not exist.
+pub fn in_dir(dir: &Path, known: &KnownClass) -> Result<Download> {
+    if !dir.exists() {
+        return Ok(Download::default());
+    }
+    let entries =
+        list(dir).with_context(|| format!("cannot read {}; expected a directory", dir.display()))?;
+    grouped(vec![entries], known)
 }
 
 /// Whether `entries` are the top of a student's workspace or lab. A class's directory may contain a copy of the
@@ -242,6 +247,7 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Result<Download> 
     }
 
     let mut from_platform = Vec::new();
+    let mut ignored = Vec::new();
     let mut named: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
     for (file, (download, path)) in entries {
         if let Some(name) = parsed.remove(&file) {
@@ -253,8 +259,15 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Result<Download> 
         } else if file.ends_with(".rs") || archive::unsupported_extension(&file).is_some() {
             named.entry(file).or_default().push(path);
         } else {
-            // Other files, such as a class roster, may be in the same directory.
-            warn(format_args!("ignored {file}: not a directory or an archive"));
+            ignored.push(file);
+        }
+    }
+
+    let mut added = Vec::new();
+    for path in named.values().flatten() {
+        // The index of Gradescope or Classroom 50 need not list every directory of the download.
+        if !from_platform.is_empty() || (!indexed.is_empty() && !path.is_dir()) {
+            added.push(name_of(path));
         }
     }
 
@@ -268,14 +281,17 @@ fn grouped(listings: Vec<Vec<PathBuf>>, known: &KnownClass) -> Result<Download> 
         .collect();
     for (student, paths) in with_repeated_uploads_merged(named) {
         let upload = upload_without_account(student, paths);
-        // An instructor may add a directory with a student's label, for files that arrived in another way.
+        // For `similar` and `interview`, an instructor copies the overrides beside the download.
         match positions.get(&normalized(&upload.student)) {
-            Some(&earlier) => uploads[earlier].append(upload),
+            Some(&earlier) => {
+                added.push(upload.files[0].name.clone());
+                uploads[earlier].append(upload);
+            }
             None => uploads.push(upload),
         }
     }
     uploads.sort_by(|one, other| one.student.cmp(&other.student));
-    Ok(Download { uploads, missing, ambiguous, ..Download::default() })
+    Ok(Download { uploads, missing, ambiguous, added, ignored, ..Download::default() })
 }
 
 /// Returns one upload per student, with the name and the account of the student's newest file.
@@ -425,18 +441,6 @@ mod tests {
             tree::write_zip(&zip, &empty_files("", files)).unwrap();
             assert_eq!(students(&zip), expected, "{files:?}");
         }
-    }
-
-    #[test]
-    fn the_directory_of_one_student_regrades_their_row_and_is_otherwise_rejected() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("leeanna_1001");
-        tree::write(&path, &empty_files("", &["07-paxos/src/a.rs", "simnet/src/a.rs"])).unwrap();
-        let mut known = course();
-        let error = all(&path, &known).err().unwrap().to_string();
-        assert!(error.contains("the work of one student"), "{error}");
-        known.rows.push("leeanna_1001".to_owned());
-        assert_eq!(students_of(&path, &known), ["leeanna_1001: 1"]);
     }
 
     #[test]

@@ -2,9 +2,9 @@
 
 use super::grader::Grader;
 use crate::scoring::times::{self, Allowance, LIMIT_FACTOR};
-use crate::teach::grade::args::Args;
 use crate::teach::grade::isolation::confine::Limits;
 use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::scores::standard::LimitFlags;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -18,16 +18,16 @@ const EXTERNAL_TOTAL_FACTOR: u64 = 10;
 const ELAPSED_FACTOR: u64 = 4;
 
 /// Sets all time limits of `grader`, given the score of the reference `solution`.
-pub fn set(grader: &mut Grader, solution: &SubmissionScore, args: &Args) {
+pub fn set(grader: &mut Grader, solution: &SubmissionScore, flags: LimitFlags) {
     let solution_millis: u64 = solution.tests.iter().map(|test| test.millis).sum();
     let default_total = (solution_millis * u64::from(LIMIT_FACTOR) / 1_000).max(MIN_TOTAL_SECONDS);
-    grader.total = Duration::from_secs(args.total.unwrap_or(default_total));
-    grader.times = per_test(grader, solution, args.limit, Allowance::Full);
-    grader.reduced_times = per_test(grader, solution, args.limit, Allowance::Reduced);
+    grader.total = Duration::from_secs(flags.total.unwrap_or(default_total));
+    grader.times = per_test(grader, solution, flags.limit, Allowance::Full);
+    grader.reduced_times = per_test(grader, solution, flags.limit, Allowance::Reduced);
 
     if let Some(default_seconds) = grader.lab.sheet.external_limit {
-        let seconds = args.limit.unwrap_or(default_seconds);
-        let total = args.total.unwrap_or(seconds * EXTERNAL_TOTAL_FACTOR);
+        let seconds = flags.limit.unwrap_or(default_seconds);
+        let total = flags.total.unwrap_or(seconds * EXTERNAL_TOTAL_FACTOR);
         grader.external_limits = Some((fixed(seconds, grader.limits), Duration::from_secs(total)));
     }
 }

@@ -12,9 +12,9 @@ use crate::scoring::graded::{self, Graded};
 use crate::scoring::needs;
 use crate::scoring::partial_build::{BrokenFile, truncated};
 use crate::teach::bugs;
-use crate::teach::grade::args::Args;
 use crate::teach::grade::isolation::leftovers;
 use crate::teach::grade::scores::score::{FORMAT, SubmissionScore, TestScore, Verdict};
+use crate::teach::grade::scores::standard::LimitFlags;
 use crate::teach::grade::submission::submissions::Submission;
 use crate::teach::starter::whole_file;
 use crate::tree::{self, File, Tree};
@@ -38,7 +38,7 @@ pub fn need_outside_sandbox(lab: &Lab) -> Option<&String> {
 
 /// Grades one submission at a time, without isolating it.
 pub struct Unsandboxed<'a> {
-    args: &'a Args,
+    flags: LimitFlags,
     /// The lab in the course's repository, where the needs are checked.
     whole_lab: Lab,
     /// The practical's package in the course's repository.
@@ -58,14 +58,19 @@ struct Run {
 
 impl<'a> Unsandboxed<'a> {
     /// Builds the `starter` of the practical's `package`.
-    pub fn new(workspace: &Workspace, package: &'a Lab, starter: &'a Tree, args: &'a Args) -> Result<Self> {
+    pub fn new(
+        workspace: &Workspace,
+        package: &'a Lab,
+        starter: &'a Tree,
+        flags: LimitFlags,
+    ) -> Result<Self> {
         let folder = workspace.target().join("grade");
         let lock = bugs::lock(&folder, "grade")?;
         // The directory gets copies of the submissions. Some file systems have no permissions.
         let _ = tree::set_mode(&folder, 0o700);
         let base = folder.join(format!("{}-unsandboxed", package.folder.file_stem()));
         let whole_lab = Lab::load(package.folder.of_lab())?;
-        let grader = Unsandboxed { args, whole_lab, package, starter, base, _lock: lock };
+        let grader = Unsandboxed { flags, whole_lab, package, starter, base, _lock: lock };
 
         warn(format_args!(
             "{:>12} the starter of {} (the first build takes a few minutes)",
@@ -138,11 +143,11 @@ impl<'a> Unsandboxed<'a> {
 
         let marker = secret()?;
         let settings = Settings {
-            limit: Some(self.args.limit.map_or(PRACTICAL_LIMIT, Duration::from_secs)),
+            limit: Some(self.flags.limit.map_or(PRACTICAL_LIMIT, Duration::from_secs)),
             total: self.total(),
             command: None,
             prints_failures: false,
-            memory_mb: self.args.memory,
+            memory_mb: self.flags.memory,
             variables: vec![(leftovers::MARKER_VAR, marker.clone())],
         };
         let results = checkout::run_tests(&checkout, &settings, Clock::start());
@@ -152,7 +157,7 @@ impl<'a> Unsandboxed<'a> {
     }
 
     fn total(&self) -> Duration {
-        self.args.total.map_or(DEFAULT_TOTAL, Duration::from_secs)
+        self.flags.total.map_or(DEFAULT_TOTAL, Duration::from_secs)
     }
 
     /// Writes a copy of the starter with the student's `files`, and another one without them.

@@ -1,130 +1,150 @@
-//! Decides which uploads of a run are graded, and whose earlier result each one replaces.
+//! Decides what a run grades for each student, and which stored result that replaces. It writes nothing.
 
-use super::{Gradebook, WAITING, are_different};
-use crate::teach::grade::download::upload::{Upload, UploadedFile};
-use crate::teach::grade::platform::account::{Account, Platform, StudentKey};
+use super::identity::Identity;
+use super::overrides::Override;
+use super::{Gradebook, WAITING, is_from_platform};
+use crate::teach::grade::download::upload::{Upload, name_of};
+use crate::teach::grade::download::uploads::Download;
+use crate::teach::grade::platform::account::{Attachment, Platform, normalized};
 use crate::teach::grade::platform::roster::Roster;
-use crate::teach::grade::results::{self, upload_history::UploadHistory};
+use crate::teach::grade::results::{OVERRIDES, STUDENTS};
 use crate::teach::grade::scores::not_graded::NotGraded;
 use crate::teach::grade::scores::score::SubmissionScore;
-use anyhow::{Result, bail};
-use simnet::text::warn;
-use std::collections::BTreeMap;
+use anyhow::{Result, bail, ensure};
+use std::path::PathBuf;
 
-/// The keys of the stored results, by the positions on the roster of the students for whom they count.
-type KeysByOwners = BTreeMap<Vec<usize>, Vec<StudentKey>>;
+/// What a run grades for one student or group.
+pub struct Entry {
+    /// The override or else the upload in the download, under the name of its row. It has no files if only the
+    /// download's index lists it.
+    pub upload: Upload,
+    /// Whether `upload` is an override.
+    pub is_override: bool,
+    /// The upload that the download has for the student, or for their group.
+    pub downloaded: Option<Upload>,
+    /// The file to which Canvas attaches the report.
+    pub attachment: Option<Attachment>,
+    /// The directory of the result that has counted for the student so far.
+    pub earlier_dir: Option<PathBuf>,
+    /// Whether this entry takes over `earlier_dir`. Otherwise that is another's, such as that of the student's group.
+    pub(super) replaces_earlier: bool,
+    identity: Identity,
+}
+
+/// A result of an earlier run.
+struct Stored {
+    identity: Identity,
+    score: SubmissionScore,
+    dir: PathBuf,
+}
 
 impl Gradebook<'_> {
-    /// Merges the uploads of the same student, joins each with that student's earlier result, and drops those that Canvas's
-    /// attachment IDs show to be superseded. Fails if the roster does not fit the uploads. It writes nothing.
-    pub(super) fn admit(&mut self, is_new_roster: bool) -> Result<()> {
-        let mut keys_by_owners = KeysByOwners::new();
-        if let Some(roster) = &self.roster {
-            self.uploads = merged_by_owner(std::mem::take(&mut self.uploads), roster);
-            self.ensure_roster_fits_uploads(roster, is_new_roster)?;
-            for (key, score) in &self.scores {
-                let owners = owners_of(roster, &score.student, score.account.as_ref());
-                keys_by_owners.entry(owners).or_default().push(key.clone());
-            }
+    /// Makes the uploads of `download`, with the `overrides` in their place, the [entries](Self::entries) of this run.
+    /// Fails if they are not the whole class, or do not fit the roster.
+    pub fn admit(&mut self, download: &Download, overrides: Vec<Upload>) -> Result<()> {
+        self.ensure_nothing_is_added(download)?;
+        let mut stored = Vec::new();
+        for (name, score) in &self.scores {
+            let identity = Identity::new(&score.student, score.account.as_ref(), self.roster.as_ref());
+            stored.push(Stored { identity, score: score.clone(), dir: self.dirs[name].clone() });
         }
 
-        for mut upload in std::mem::take(&mut self.uploads) {
-            let earlier = self.key_of_earlier_result(&upload, &keys_by_owners);
-            if let Some(key) = &earlier
-                && self.is_superseded(&upload, key, &keys_by_owners)
-            {
-                let row = &self.scores[key].student;
-                warn(format_args!(
-                    "{:>12} {}: a later upload has superseded this one; to go back to it, delete students/{row}/",
-                    "Skipped", upload.student
-                ));
-                continue;
-            }
+        let uploads = [&download.uploads[..], &download.missing[..]].concat();
+        let mut entries = self.one_per_student(&uploads)?;
+        for found in self.identify_overrides(overrides, &uploads)? {
+            apply(found, &mut entries, &stored);
+        }
+        let others = join_with_results(&mut entries, stored);
+        ensure_whole_class(&entries, &others)?;
+        if let Some(roster) = &self.roster {
+            self.ensure_roster_fits(roster, &download.uploads)?;
+        }
 
-            if let Some(score) = earlier.and_then(|key| self.scores.remove(&key)) {
-                if upload.account.is_none() && score.key() != upload.key() {
-                    upload.student.clone_from(&score.student);
-                    upload.account.clone_from(&score.account);
-                }
-                self.scores.insert(upload.key(), score);
+        self.scores.clear();
+        let overridden =
+            Vec::from_iter(entries.iter().filter(|entry| entry.is_override).map(|entry| &entry.identity));
+        for other in others {
+            // An earlier release may have graded a later upload, for which the instructor has yet to add an override.
+            if other.score.is_from_earlier_release() && !other.identity.is_covered_by(&overridden) {
+                self.insert(other.score);
+            } else {
+                self.obsolete_dirs.push(other.dir);
             }
-            let waiting = NotGraded::new(&upload, self.selection, WAITING.to_owned());
-            self.scores.entry(upload.key()).or_insert(waiting.into_row(self.selection));
-            self.uploads.push(upload);
+        }
+        for entry in &entries {
+            self.insert(
+                NotGraded::new(&entry.upload, self.selection, WAITING.to_owned()).into_row(self.selection),
+            );
+        }
+        entries.sort_by(|one, other| one.upload.student.cmp(&other.upload.student));
+        self.entries = entries;
+        Ok(())
+    }
+
+    /// Returns whose `upload` is.
+    pub(super) fn identify(&self, upload: &Upload) -> Identity {
+        Identity::new(&upload.student, upload.account.as_ref(), self.roster.as_ref())
+    }
+
+    /// Fails if a class that submits through a platform has an upload that did not come from there.
+    fn ensure_nothing_is_added(&self, download: &Download) -> Result<()> {
+        let mut added = download.added.first().cloned();
+        if self
+            .scores
+            .values()
+            .any(|score| is_from_platform(score) && !score.is_override() && !score.tests.is_empty())
+            && let Some(upload) = download.uploads.iter().find(|upload| upload.account.is_none())
+        {
+            added = Some(name_of(&upload.files[0].path));
+        }
+        if let Some(file) = added {
+            bail!(
+                "{file} is not from the platform's download; next: move it to {}, or away if it is no submission, and grade the whole download",
+                self.out.join(OVERRIDES).display()
+            );
         }
         Ok(())
     }
 
-    /// Returns the uploads that earlier runs were given for the result with this `key`.
-    pub fn upload_history(&self, key: &StudentKey) -> UploadHistory {
-        match self.scores.get(key) {
-            Some(score) => UploadHistory::read(&results::student_dir(&self.saved_dir, &score.student)),
-            None => UploadHistory::default(),
+    /// Returns an entry for each student or group. Fails if one has two uploads, unless Canvas's IDs show the later one.
+    fn one_per_student(&self, uploads: &[Upload]) -> Result<Vec<Entry>> {
+        let mut entries: Vec<Entry> = Vec::new();
+        for upload in uploads {
+            let entry = Entry {
+                upload: upload.clone(),
+                is_override: false,
+                downloaded: if upload.files.is_empty() { None } else { Some(upload.clone()) },
+                attachment: upload.attachment(),
+                earlier_dir: None,
+                replaces_earlier: false,
+                identity: self.identify(upload),
+            };
+            let Some(other) = entries.iter_mut().find(|other| other.identity.is_same(&entry.identity)) else {
+                entries.push(entry);
+                continue;
+            };
+
+            // Another member of a group may have submitted again.
+            match (other.upload.latest_attachment_id(), upload.latest_attachment_id()) {
+                (Some(other_id), Some(id)) if other_id < id => *other = entry,
+                (Some(_), Some(_)) => {}
+                _ => bail!(
+                    "{} and {} are uploads of the same student; next: move the one that counts to {}",
+                    other.upload.student,
+                    upload.student,
+                    self.out.join(OVERRIDES).display()
+                ),
+            }
         }
-    }
-
-    /// Whether the result with this `key` belongs to no platform's account yet.
-    pub fn has_only_emailed(&self, key: &StudentKey) -> bool {
-        self.scores.get(key).is_some_and(|score| score.account.is_none())
-    }
-
-    fn key_of_earlier_result(&self, upload: &Upload, keys_by_owners: &KeysByOwners) -> Option<StudentKey> {
-        // A Gradescope submission that was graded without its index has a row that is named after its directory.
-        let directories = upload.files.iter().filter(|file| file.name.starts_with("submission_"));
-        let mut keys = [upload.key()].into_iter().chain(directories.map(|file| (None, file.name.clone())));
-        if let Some(key) = keys.find(|key| self.scores.contains_key(key)) {
-            return Some(key);
-        }
-
-        // The report can be returned only through a result that has a platform's account.
-        let others = self.results_of_same_owners(upload, keys_by_owners).into_iter();
-        let (key, _) = others.max_by_key(|(_, score)| (score.account.is_some(), &score.datetime))?;
-        Some(key.clone())
-    }
-
-    /// Returns the results that count for exactly the students who get the score of `upload`.
-    fn results_of_same_owners(
-        &self,
-        upload: &Upload,
-        keys_by_owners: &KeysByOwners,
-    ) -> Vec<(&StudentKey, &SubmissionScore)> {
-        let Some(roster) = &self.roster else { return Vec::new() };
-        let owners = owners_of(roster, &upload.student, upload.account.as_ref());
-        let keys = keys_by_owners.get(&owners).into_iter().flatten();
-        let mut found: Vec<_> = keys.filter_map(|key| self.scores.get_key_value(key)).collect();
-
-        // An instructor's list may have one entry for two students of the same name. A group's ID in Canvas is that of any member.
-        let accounts: Vec<&Account> =
-            found.iter().flat_map(|(_, score)| &score.account).chain(&upload.account).collect();
-        let has_namesakes = accounts.iter().any(|account| are_different(Some(account), Some(accounts[0])));
-        if owners.is_empty() || (owners.len() == 1 && has_namesakes) {
-            found.clear();
-        }
-        found
-    }
-
-    /// Whether `upload` came from Canvas, and a later one has replaced it. `key` is that of its student's result.
-    fn is_superseded(&self, upload: &Upload, key: &StudentKey, keys_by_owners: &KeysByOwners) -> bool {
-        let Some(id) = upload.latest_attachment_id() else { return false };
-        if self.upload_history(key).has_superseded_attachment(id) {
-            return true;
-        }
-
-        // After a merge or an upgrade, a file that came by email may have a result of its own.
-        let own = &self.scores[key];
-        own.attachment.is_some()
-            && own.attachment == upload.attachment()
-            && self.results_of_same_owners(upload, keys_by_owners).iter().any(|(_, other)| {
-                other.account.is_none() && other.datetime >= own.datetime && other.not_graded.is_none()
-            })
+        Ok(entries)
     }
 
     /// Fails if the roster is that of another class, or if an upload would miss its student, who would then get a wrong score.
-    fn ensure_roster_fits_uploads(&self, roster: &Roster, is_new_roster: bool) -> Result<()> {
-        let mut unmatched = Vec::from_iter(&self.uploads);
-        unmatched.retain(|upload| roster.owners(&upload.student, upload.account.as_ref()).is_empty());
-        let are_all_unmatched = unmatched.len() == self.uploads.len();
-        if is_new_roster && are_all_unmatched && unmatched.len() > 1 {
+    fn ensure_roster_fits(&self, roster: &Roster, uploads: &[Upload]) -> Result<()> {
+        let mut unmatched = Vec::from_iter(uploads);
+        unmatched.retain(|upload| self.identify(upload).owners.is_empty());
+        let are_all_unmatched = unmatched.len() == uploads.len();
+        if self.is_new_roster && are_all_unmatched && unmatched.len() > 1 {
             bail!(
                 "none of the {} submissions, such as {}, belongs to a student on the roster; next: use the roster of the same course and assignment, or omit --roster",
                 unmatched.len(),
@@ -132,12 +152,11 @@ impl Gradebook<'_> {
             );
         }
 
-        let has_download = self.has_platform_uploads();
         for upload in unmatched {
             match &upload.account {
-                None if (has_download || are_all_unmatched) && !self.scores.contains_key(&upload.key()) => {
+                None if are_all_unmatched && !self.scores.contains_key(&normalized(&upload.student)) => {
                     bail!(
-                        "{} does not match exactly one student on the roster; next: name it after the student's login or ID, or pass a --roster that lists the student, or move it away if it is no submission",
+                        "{} does not match exactly one student on the roster; next: name it after the student's login or ID, or pass a --roster that lists the student",
                         upload.files[0].name
                     )
                 }
@@ -157,45 +176,97 @@ impl Gradebook<'_> {
     }
 }
 
-/// Returns the positions on the roster of the students who get the score of an upload.
-fn owners_of(roster: &Roster, student: &str, account: Option<&Account>) -> Vec<usize> {
-    roster.owners(student, account).iter().map(|member| member.position).collect()
+/// Puts an override in the place of its student's entry, or adds one. The row keeps its name and its account, so that
+/// the report is returned through the platform, unless the override is a later upload from Canvas.
+fn apply(Override { mut upload, identity }: Override, entries: &mut Vec<Entry>, stored: &[Stored]) {
+    let downloaded = match entries.iter().find(|entry| entry.identity.is_same(&identity)) {
+        Some(own) => own.downloaded.clone(),
+        None => entries
+            .iter()
+            .find(|group| group.identity.overlaps(&identity))
+            .and_then(|group| group.downloaded.clone()),
+    };
+    let row = match entries.iter().position(|entry| entry.identity.is_same(&identity)) {
+        Some(position) => {
+            let replaced = entries.remove(position);
+            Some((replaced.upload, replaced.attachment))
+        }
+        None => {
+            stored.iter().find(|stored| stored.identity.is_same(&identity)).map(|Stored { score, .. }| {
+                (Upload::named(&score.student, score.account.as_ref()), score.attachment.clone())
+            })
+        }
+    };
+
+    let mut attachment = upload.attachment();
+    if let Some((mut row, row_attachment)) = row
+        && attachment.as_ref().map(|file| file.id) <= row_attachment.as_ref().map(|file| file.id)
+    {
+        if let (Some(row_account), Some(account)) = (&mut row.account, &upload.account) {
+            row_account.late = account.late;
+        }
+        upload.student = row.student;
+        upload.account = row.account;
+        attachment = row_attachment;
+    }
+    entries.push(Entry {
+        upload,
+        is_override: true,
+        downloaded,
+        attachment,
+        earlier_dir: None,
+        replaces_earlier: false,
+        identity,
+    });
 }
 
-/// Merges the uploads that have the same owners. Files that did not come from a platform count as later attempts.
-fn merged_by_owner(mut uploads: Vec<Upload>, roster: &Roster) -> Vec<Upload> {
-    uploads.sort_by_cached_key(|upload| {
-        let modified =
-            |file: &UploadedFile| file.path.metadata().and_then(|metadata| metadata.modified()).ok();
-        (
-            upload.account.is_none(),
-            upload.latest_attachment_id(),
-            upload.files.iter().filter_map(modified).max(),
-        )
-    });
-
-    let mut by_owners: BTreeMap<Vec<usize>, Vec<Upload>> = BTreeMap::new();
-    for upload in uploads {
-        let owners = owners_of(roster, &upload.student, upload.account.as_ref());
-        let same_owners = by_owners.entry(owners.clone()).or_default();
-        if !owners.is_empty()
-            && let [earlier] = same_owners.as_mut_slice()
-            && !are_different(earlier.account.as_ref(), upload.account.as_ref())
-        {
-            earlier.append(upload);
-        } else if owners.len() > 1
-            && let [earlier] = same_owners.as_mut_slice()
-            && earlier.latest_attachment_id().is_some()
-            && earlier.latest_attachment_id() < upload.latest_attachment_id()
-        {
-            // Another member of the group has submitted again.
-            *earlier = upload;
-        } else {
-            same_owners.push(upload);
-        }
+/// Finds the earlier result of each entry. Returns the stored results that no entry replaces.
+fn join_with_results(entries: &mut [Entry], mut stored: Vec<Stored>) -> Vec<Stored> {
+    for entry in entries.iter_mut() {
+        let group = stored
+            .iter()
+            .find(|other| other.identity.overlaps(&entry.identity) && !other.score.is_override());
+        entry.earlier_dir = group.map(|group| group.dir.clone());
     }
 
-    let mut merged: Vec<Upload> = by_owners.into_values().flatten().collect();
-    merged.sort_by(|one, other| one.student.cmp(&other.student));
-    merged
+    for entry in entries {
+        let name = normalized(&entry.upload.student);
+        let own = stored.iter().enumerate().filter(|(_, other)| is_result_of(entry, other));
+        let best = own.max_by_key(|(_, own)| {
+            (own.identity.name == name, own.score.account.is_some(), &own.score.datetime)
+        });
+        if let Some((position, _)) = best {
+            let earlier = stored.remove(position);
+            entry.earlier_dir = Some(earlier.dir.clone());
+            entry.replaces_earlier = true;
+            // An index that lists a graded student, but lacks their files, is not the whole class.
+            if entry.upload.files.is_empty() && earlier.dir.join("marks.json").exists() {
+                stored.push(earlier);
+            }
+        }
+    }
+    stored
+}
+
+fn is_result_of(entry: &Entry, stored: &Stored) -> bool {
+    // A Gradescope submission that was graded without its index has a row that is named after its directory.
+    let name = &stored.score.student;
+    let has_same_dir =
+        name.starts_with("submission_") && entry.upload.files.iter().any(|file| file.name == *name);
+    has_same_dir || stored.identity.is_same(&entry.identity)
+}
+
+/// Fails unless the `entries` have an upload for each student of the `other` stored results.
+fn ensure_whole_class(entries: &[Entry], others: &[Stored]) -> Result<()> {
+    let with_files = entries.iter().filter(|entry| !entry.upload.files.is_empty());
+    let present = Vec::from_iter(with_files.map(|entry| &entry.identity));
+    let lacking = others.iter().filter(|other| !other.identity.is_covered_by(&present));
+    let lacking = Vec::from_iter(lacking.map(|other| name_of(&other.dir)));
+    ensure!(
+        lacking.is_empty(),
+        "the submissions lack students who have a result, so nothing was changed: {}; next: pass the uploads of the whole class, \
+         and put a later or an emailed file into {OVERRIDES}/ in the results. If a student has left, or has no upload any more, delete their directory in {STUDENTS}/",
+        lacking.join(", ")
+    );
+    Ok(())
 }

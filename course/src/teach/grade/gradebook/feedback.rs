@@ -4,7 +4,7 @@
 //! has only what is the same for all members.
 
 use super::{GROUP_HINT, Gradebook};
-use crate::teach::grade::platform::account::{Account, Attachment, Platform, StudentKey};
+use crate::teach::grade::platform::account::{Account, Platform};
 use crate::teach::grade::results::reports_archive::Report;
 use crate::teach::grade::scores::score::{FIRST_FORMAT_WITH_ATTACHMENT, SubmissionScore};
 use course_run::show;
@@ -63,9 +63,9 @@ impl Gradebook<'_> {
             let has_manual_points = row.manual.as_ref().is_some_and(|manual| !manual.is_empty());
             row.not_graded.is_none() && (!row.tests.is_empty() || has_manual_points)
         });
-        for (key, members) in show::grouped(with_report.map(|row| (upload_key(row), row))) {
+        for (upload, members) in show::grouped(with_report.map(|row| (row.upload_name(), row))) {
             // The stored score lacks the roster's remarks, which may name other students.
-            let score = self.scores.get(&key).unwrap_or(members[0]);
+            let score = self.score_of(upload).unwrap_or(members[0]);
             let mut report = match self.addressed_report(score, members[0]) {
                 Ok(report) => report,
                 Err(problem) => {
@@ -98,21 +98,12 @@ impl Gradebook<'_> {
             _ => platform_account(row).ok_or(Problem::NotInDownload)?,
         };
 
-        let attachment = score.attachment.clone().or_else(|| self.attachment_of_own_upload(row));
+        let attachment = score.attachment.clone();
         if account.platform == Platform::Canvas && attachment.is_none() {
             let is_old = score.format < FIRST_FORMAT_WITH_ATTACHMENT && platform_account(score).is_some();
             return Err(if is_upload && is_old { Problem::EarlierRelease } else { Problem::NotInDownload });
         }
         Ok(Report { account: account.clone(), attachment, score: score.clone() })
-    }
-
-    /// Returns the attachment of the upload that the student in `row` has submitted to Canvas, unless it is a group's.
-    fn attachment_of_own_upload(&self, row: &SubmissionScore) -> Option<Attachment> {
-        let upload = self.scores.get(&row.key())?;
-        let [owner] = self.roster.as_ref()?.owners(&upload.student, upload.account.as_ref())[..] else {
-            return None;
-        };
-        if owner.may_be_called(&upload.account.as_ref()?.name) { upload.attachment.clone() } else { None }
     }
 
     /// Whether `members` are all who will see the report on `score`, and have the same manual points and comment.
@@ -124,11 +115,6 @@ impl Gradebook<'_> {
         }
         members.iter().all(|row| row.manual == members[0].manual && !row.has_note(GROUP_HINT))
     }
-}
-
-/// Returns the key of the upload that has earned the score in `row`.
-fn upload_key(row: &SubmissionScore) -> StudentKey {
-    row.upload.clone().unwrap_or_else(|| row.key())
 }
 
 /// Returns the account in `score`, if it has an ID in Canvas or Moodle.

@@ -44,13 +44,14 @@ impl History {
         let mut history = History::default();
         for row in csv_rows(&out.join("canvas.csv")) {
             if let [_name, id, _section, score] = &row[..]
+                && !id.is_empty()
                 && let Some(points) = Points::parse_signed(score)
             {
                 history.record(Platform::Canvas, id, points, String::new());
             }
         }
         for row in csv_rows(&out.join("moodle.csv")) {
-            if let [participant, _name, _email, score, _max, since] = &row[..]
+            if let [participant, _name, _email, score, _max, since, ..] = &row[..]
                 && let Some(points) = Points::parse_signed(score)
             {
                 let id = participant.trim_start_matches(|character: char| !character.is_ascii_digit());

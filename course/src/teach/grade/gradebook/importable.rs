@@ -11,17 +11,29 @@ use crate::teach::grade::platform::points::Points;
 use crate::teach::grade::platform::roster::Member;
 use crate::teach::grade::scores::score::SubmissionScore;
 use crate::teach::grade::scores::timestamp;
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail};
 use simnet::text::warn;
 
-/// The scores for one platform.
+/// The assignment's grades on a roster from Canvas or Moodle.
+pub struct Column {
+    platform: Platform,
+    pub(super) heading: String,
+    /// The assignment's maximum score, if the roster has it.
+    pub(super) max: Option<Points>,
+    /// Whether the roster has the assignment's points, but not their maximum.
+    lacks_max: bool,
+}
+
+/// The scores for the platform of the roster.
 pub struct Export<'a> {
+    /// Canvas or Moodle.
+    pub platform: Platform,
+    /// The heading of the assignment's column.
+    pub heading: &'a str,
     /// The assignment's maximum score, to which the scores are scaled.
     pub max: Points,
     /// The students whose grade the import sets.
     pub scores: Vec<ExportedScore<'a>>,
-    /// The students who have an ID on this platform, but whose grade must not change.
-    pub left_out: Vec<(&'a SubmissionScore, LeftOut)>,
 }
 
 /// One row of a file for import.
@@ -36,204 +48,164 @@ pub struct ExportedScore<'a> {
     pub since: String,
     /// The higher grade that this score replaces, if there is one.
     pub lowered_from: Option<Points>,
+    /// The grade on the platform that this score replaces only because of `--overwrite`.
+    pub overwritten: Option<&'a str>,
 }
 
-/// The reason why an import must not change a student's grade.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LeftOut {
-    /// The submission has no score yet.
-    NotGraded,
-    /// Canvas shows `EX` for an excused student, or `N/A` for one who does not have this assignment.
-    Exempt,
-    /// The student's submission was graded, but the platform has a grade that the instructor may have entered.
-    Entered,
-    /// The student submitted nothing, and the platform has a grade.
-    AbsentWithGrade,
-    /// The student submitted nothing, and no current roster shows that the grade is empty.
-    AbsentUnchecked,
-    /// The student submitted nothing, but may belong to a group whose upload names another member.
-    AbsentOrInGroup,
-    /// The student submitted nothing, but an upload that matches no student on the roster may be theirs.
-    AbsentOrUnmatched,
-    /// The student has no test results, but a higher score was exported, so the results may have been lost.
-    AbsentWithHigherExport,
-    /// Moodle lists a submission that was not among the graded ones.
-    NotDownloaded,
-    /// The Moodle assignment is graded with a scale, and would take a number for one of its labels.
-    Scale,
-    /// The saved roster has the assignment's grades, but not its maximum.
-    UnknownMaximum,
-    /// The manual points raise the maximum, and their file has no row for the student.
-    NoManualRow,
-}
+// The reasons why a student whose tests have a score is not exported.
+const NOT_MARKED: &str = "not marked yet in the manual points";
+const NO_ID: &str = "the student's ID on the platform is unknown";
+const EXEMPT: &str = "the student is excused or does not have this assignment";
+const ENTERED: &str = "the roster shows a grade that may have been entered there (--overwrite replaces it)";
+const SCALE: &str = "the assignment is graded with a scale instead of points";
+const NO_MAXIMUM: &str = "the saved roster lacks the assignment's maximum (pass a new one to --roster)";
 
-impl LeftOut {
-    /// Completes the sentence "left out of the file, because …".
-    pub fn explanation(self) -> &'static str {
-        match self {
-            LeftOut::NotGraded => "the submission was not graded",
-            LeftOut::Exempt => "the student is excused or does not have this assignment",
-            LeftOut::Entered => {
-                "the roster shows a grade that may have been entered there (--overwrite replaces it)"
-            }
-            LeftOut::AbsentWithGrade => "nothing was submitted, but the roster shows a grade",
-            LeftOut::AbsentUnchecked => {
-                "nothing was submitted, and 0 is exported only if a --roster given in this run shows no grade for the assignment"
-            }
-            LeftOut::AbsentOrInGroup => {
-                "nothing was submitted, but the student may belong to a group, and the roster has no groups"
-            }
-            LeftOut::AbsentOrUnmatched => {
-                "nothing was submitted, but an upload that is not on the roster may be the student's (correct its name or the roster, or delete its directory in students/)"
-            }
-            LeftOut::UnknownMaximum => {
-                "the saved roster lacks the assignment's maximum (pass a new one to --roster)"
-            }
-            LeftOut::NoManualRow => {
-                "the file of manual points has no row for the student (add one, and pass it to --manual)"
-            }
-            LeftOut::AbsentWithHigherExport => {
-                "there are no test results, and the exported grade would fall (grade the student's submission again, or enter the lower grade on the platform if it is right)"
-            }
-            LeftOut::NotDownloaded => "the roster shows a submission that was not in the download",
-            LeftOut::Scale => "the assignment is graded with a scale instead of points",
-        }
-    }
-}
+// The further reasons for a student who submitted nothing.
+const HAS_GRADE: &str = "the roster shows a grade";
+const UNCHECKED: &str =
+    "0 is exported only if a --roster given in this run shows no grade for the assignment";
+const NOT_DOWNLOADED: &str = "the roster shows a submission that was not in the download";
+const MAY_BE_IN_GROUP: &str = "the student may belong to a group, and the roster has no groups";
+const MAY_BE_UNMATCHED: &str =
+    "an upload that is not on the roster may be the student's (correct its name or the roster)";
+const WOULD_FALL: &str =
+    "there are no test results, and the exported grade would fall (--overwrite lowers it)";
 
 impl Gradebook<'_> {
-    /// Returns the scores in `rows` that may be imported into `platform`, and the reasons for leaving out the others.
-    pub fn export<'r>(&self, rows: &'r [SubmissionScore], platform: Platform) -> Result<Export<'r>> {
-        let (column, max) = self.column(platform)?;
-        let unscaled = rows.first().map_or(Points::ZERO, SubmissionScore::total_possible);
-        let mut export = Export { max: max.unwrap_or(unscaled), scores: Vec::new(), left_out: Vec::new() };
+    /// Finds the assignment on the roster, if that comes from Canvas or Moodle. If the roster or the title `is_new`, it
+    /// fails if the roster has the assignment's grades, but not the maximum to which the scores must be scaled.
+    pub(super) fn find_column(&self, is_new: bool) -> Result<Option<Column>> {
+        let Some(roster) = &self.roster else { return Ok(None) };
+        let platform = roster.platform();
+        if platform == Platform::Other {
+            return Ok(None);
+        }
+        if platform == Platform::Moodle {
+            let worksheet = self.worksheet();
+            let lacks_max =
+                roster.worksheet.is_some() && !worksheet.uses_scale && worksheet.max_grade.is_none();
+            if lacks_max && is_new {
+                bail!(
+                    "the roster has no readable maximum grade, so the scores cannot be scaled; next: give the assignment its points in Moodle, and pass an unedited grading worksheet to --roster"
+                );
+            }
+            return Ok(Some(Column {
+                platform,
+                heading: worksheet.grade,
+                max: worksheet.max_grade,
+                lacks_max,
+            }));
+        }
+
+        let title = self.assignment.clone().unwrap_or_else(|| self.selection.title());
+        match roster.assignment(&title) {
+            Ok(Some((heading, None))) if is_new => bail!(
+                "the roster's row \"Points Possible\" is missing or has no number above 0 for `{heading}`, so the scores cannot be scaled; next: give the assignment its points in Canvas, and pass an unedited grade export to --roster"
+            ),
+            Ok(Some((heading, max))) => {
+                Ok(Some(Column { platform, heading: heading.clone(), max: *max, lacks_max: max.is_none() }))
+            }
+            Err(error) if self.assignment.is_some() => Err(error),
+            // Canvas asks which assignment an unknown column belongs to.
+            _ => {
+                warn(format_args!(
+                    "warning: the roster has no assignment `{title}`, so the scores in canvas.csv are not scaled; to scale them, pass the grade export to --roster, with --assignment"
+                ));
+                Ok(Some(Column { platform, heading: title, max: None, lacks_max: false }))
+            }
+        }
+    }
+
+    /// Gives a reason to each of `rows` whose tests have a score, but which is not exported.
+    pub(super) fn explain_left_out(&self, rows: &mut [SubmissionScore]) {
         let has_unknown_groups = self.roster.as_ref().is_some_and(|roster| !roster.has_groups())
             && rows.iter().any(|row| row.has_note(GROUP_HINT));
-        let has_unmatched_upload = rows.iter().any(may_be_of_absent_student);
-        let lacks_maximum = self.lacks_maximum(platform)?;
+        let has_unmatched_upload = rows.iter().any(|row| self.may_be_of_absent_student(row));
+
+        for row in rows.iter_mut().filter(|row| row.not_graded.is_none()) {
+            row.left_out = match &self.column {
+                _ if row.total().is_none() => Some(NOT_MARKED),
+                None => None,
+                Some(column) => match self.obstacle(row, column) {
+                    None | Some(WOULD_FALL) if row.is_absent() && has_unmatched_upload => {
+                        Some(MAY_BE_UNMATCHED)
+                    }
+                    None | Some(WOULD_FALL) if row.is_absent() && has_unknown_groups => Some(MAY_BE_IN_GROUP),
+                    Some(ENTERED | WOULD_FALL) if self.overwrite => None,
+                    reason => reason,
+                },
+            };
+        }
+    }
+
+    /// Returns the scores in `rows` that may be imported, or `None` if the roster is not from Canvas or Moodle.
+    pub fn export<'r>(&'r self, rows: &'r [SubmissionScore]) -> Option<Export<'r>> {
+        let column = self.column.as_ref()?;
         let first_graded = rows.iter().map(|row| &row.datetime).filter(|time| !time.is_empty()).min();
 
-        for row in rows {
-            let Some(account) = self.importable(row, platform) else { continue };
-            let mut points = export.max.share(row.total(), row.total_possible());
-            // Moodle would silently skip a grade above the maximum.
-            if platform == Platform::Moodle {
-                points = points.min(export.max);
-            }
-
-            let current = self.member(account).and_then(|member| member.cell(&column));
-            let shown = current.and_then(Points::parse_signed);
+        let mut scores = Vec::new();
+        for row in rows.iter().filter(|row| row.left_out.is_none()) {
+            let (Some(account), Some(points)) = (self.importable(row), column.scaled(row)) else { continue };
+            let cell = self.member(account).and_then(|member| member.cell(&column.heading));
+            let shown = cell.and_then(Points::parse_signed);
             let exported = self.history.latest(account).map(|(points, _)| points);
-            let since = match self.obstacle(row, account, current, points) {
-                None | Some(LeftOut::Entered) if lacks_maximum => {
-                    export.left_out.push((row, LeftOut::UnknownMaximum));
-                    continue;
-                }
-                None if has_unmatched_upload && row.tests.is_empty() => {
-                    export.left_out.push((row, LeftOut::AbsentOrUnmatched));
-                    continue;
-                }
-                None if has_unknown_groups && row.tests.is_empty() => {
-                    export.left_out.push((row, LeftOut::AbsentOrInGroup));
-                    continue;
-                }
-                None if row.tests.is_empty() && shown.max(exported) > Some(points) && !self.overwrite => {
-                    export.left_out.push((row, LeftOut::AbsentWithHigherExport));
-                    continue;
-                }
-                None => self.since(row, account, points, first_graded),
-                Some(LeftOut::Entered) if self.overwrite => timestamp::now(),
-                Some(reason) => {
-                    export.left_out.push((row, reason));
-                    continue;
-                }
-            };
-
             // A saved roster may show a grade that an import has replaced since.
-            let previous = if self.is_new_download && current.is_some() {
+            let previous = if self.is_new_download && cell.is_some() {
                 shown
             } else if self.has_new_grades || self.overwrite {
                 shown.max(exported)
             } else {
                 exported
             };
+
+            let overwritten = if self.obstacle(row, column) == Some(ENTERED) { cell } else { None };
+            let since = match overwritten {
+                Some(_) => timestamp::now(),
+                None => self.since(row, account, points, first_graded),
+            };
             let lowered_from = previous.filter(|previous| *previous > points);
-            export.scores.push(ExportedScore { row, account, points, since, lowered_from });
+            scores.push(ExportedScore { row, account, points, since, lowered_from, overwritten });
         }
-        Ok(export)
+
+        let unscaled = rows.first().map_or(Points::ZERO, SubmissionScore::total_possible);
+        Some(Export {
+            platform: column.platform,
+            heading: &column.heading,
+            max: column.max.unwrap_or(unscaled),
+            scores,
+        })
     }
 
-    /// Returns the history of exported scores, including those of `rows`.
-    pub fn history_with(&self, rows: &[SubmissionScore]) -> Result<History> {
+    /// Returns the history of exported scores, including those of `export`.
+    pub fn history_with(&self, export: Option<&Export<'_>>) -> History {
         let mut history = self.history.clone();
-        for platform in [Platform::Canvas, Platform::Moodle] {
-            for score in self.export(rows, platform)?.scores {
-                history.record(platform, &score.account.id, score.points, score.since);
-            }
+        for score in export.iter().flat_map(|export| &export.scores) {
+            history.record(score.account.platform, &score.account.id, score.points, score.since.clone());
         }
-        Ok(history)
+        history
     }
 
     /// Compares the history with the grades on a newly downloaded roster. Repeating a command with the same download
     /// changes nothing, because that download cannot show the effect of a later import.
-    pub(super) fn forget_replaced_scores(&mut self) -> Result<()> {
-        let Some(roster) = &self.roster else { return Ok(()) };
+    pub(super) fn forget_replaced_scores(&mut self) {
+        let (Some(roster), Some(column)) = (&self.roster, &self.column) else { return };
         let download = digest(&(&roster.text, roster.modified));
-        if !self.knows_current_grades(roster.platform())? || self.history.download == download {
-            return Ok(());
+        if !self.knows_current_grades() || self.history.download == download {
+            return;
         }
 
-        let (column, _) = self.column(roster.platform())?;
         for member in &roster.members {
-            let grade = member.cell(&column).and_then(Points::parse_signed);
+            let grade = member.cell(&column.heading).and_then(Points::parse_signed);
             self.history.forget_replaced(&member.account, grade);
         }
         self.history.download = download;
         self.is_new_download = true;
-        Ok(())
     }
 
-    /// Whether a roster that was given in this run shows the grades that `platform` has for the assignment.
-    pub(super) fn knows_current_grades(&self, platform: Platform) -> Result<bool> {
-        let (column, _) = self.column(platform)?;
-        let Some(roster) = &self.roster else { return Ok(false) };
-        let has_column = roster.members.iter().any(|member| member.cell(&column).is_some());
-        Ok(self.has_new_grades && roster.platform() == platform && has_column)
-    }
-
-    /// Warns if a Canvas roster lacks the assignment. If the roster or the title `is_new`, it fails if the roster has the
-    /// assignment's grades, but not the maximum to which the scores must be scaled.
-    pub(super) fn check_maximum(&self, is_new: bool) -> Result<()> {
-        let (title, max) = self.canvas_column()?;
-        let is_from_canvas = self.roster.as_ref().is_some_and(|roster| roster.platform() == Platform::Canvas);
-        if is_from_canvas && max.is_none() && !self.lacks_maximum(Platform::Canvas)? {
-            warn(format_args!(
-                "warning: the roster has no assignment `{title}`, so the scores in canvas.csv are not scaled; to scale them, pass the grade export to --roster, with --assignment"
-            ));
-        }
-        if !is_new {
-            return Ok(());
-        }
-
-        ensure!(
-            !self.lacks_maximum(Platform::Canvas)?,
-            "the roster's row \"Points Possible\" is missing or has no number above 0 for `{title}`, so the scores cannot be scaled; next: give the assignment its points in Canvas, and pass an unedited grade export to --roster"
-        );
-        ensure!(
-            !self.lacks_maximum(Platform::Moodle)?,
-            "the roster has no readable maximum grade, so the scores cannot be scaled; next: give the assignment its points in Moodle, and pass an unedited grading worksheet to --roster"
-        );
-        Ok(())
-    }
-
-    fn lacks_maximum(&self, platform: Platform) -> Result<bool> {
-        let Some(roster) = &self.roster else { return Ok(false) };
-        let (column, max) = self.column(platform)?;
-        let has_points = match platform {
-            Platform::Canvas => roster.assignments.iter().any(|(header, _)| *header == column),
-            _ => roster.worksheet.as_ref().is_some_and(|worksheet| !worksheet.uses_scale),
-        };
-        Ok(has_points && max.is_none())
+    /// Whether a roster that was given in this run shows the grades that the platform has for the assignment.
+    pub(super) fn knows_current_grades(&self) -> bool {
+        let (Some(roster), Some(column)) = (&self.roster, &self.column) else { return false };
+        self.has_new_grades && roster.members.iter().any(|member| member.cell(&column.heading).is_some())
     }
 
     /// Returns the roster's entry for `account`.
@@ -241,56 +213,65 @@ impl Gradebook<'_> {
         self.roster.as_ref()?.member(account)
     }
 
-    /// Returns the heading of the assignment's grades on `platform`, and its maximum score if the roster has it.
-    fn column(&self, platform: Platform) -> Result<(String, Option<Points>)> {
-        if platform == Platform::Canvas {
-            return self.canvas_column();
+    /// Returns the account under which the score in `row` can be imported into the roster's platform, if there is one.
+    pub(super) fn importable<'r>(&self, row: &'r SubmissionScore) -> Option<&'r Account> {
+        let account = row.account.as_ref()?;
+        let roster = self.roster.as_ref()?;
+        if account.platform != self.column.as_ref()?.platform || account.id.parse::<u64>().is_err() {
+            return None;
         }
-        let worksheet = self.worksheet();
-        Ok((worksheet.grade, worksheet.max_grade))
+        // The ID of an unknown group must not be mistaken for that of a participant.
+        if account.platform == Platform::Moodle
+            && (roster.has_groups() || roster.member(account).is_some())
+            && roster.owners(&row.student, Some(account)).is_empty()
+        {
+            return None;
+        }
+        Some(account)
     }
 
-    /// Returns why `points` must not be exported, if there is a reason. `current` is the grade that the roster shows,
-    /// or `None` if it does not show this student's grade.
-    fn obstacle(
-        &self,
-        row: &SubmissionScore,
-        account: &Account,
-        current: Option<&str>,
-        points: Points,
-    ) -> Option<LeftOut> {
-        if row.not_graded.is_some() {
-            return Some(LeftOut::NotGraded);
-        }
+    /// Returns why the total in `row` must not be exported to `column` without `--overwrite`, if there is a reason.
+    fn obstacle(&self, row: &SubmissionScore, column: &Column) -> Option<&'static str> {
+        let Some(account) = self.importable(row) else { return Some(NO_ID) };
+        let points = column.scaled(row)?;
+        let cell = self.member(account).and_then(|member| member.cell(&column.heading));
+        let grade = cell.filter(|cell| !matches!(*cell, "" | "-"));
+        let shown = grade.and_then(Points::parse_signed);
+
         if account.platform == Platform::Moodle && self.worksheet().uses_scale {
-            return Some(LeftOut::Scale);
+            return Some(SCALE);
         }
-        let grade = match current {
-            Some("" | "-") | None => None,
-            grade => grade,
-        };
         if grade.is_some_and(|grade| ["ex", "excused", "n/a"].contains(&&*grade.to_lowercase())) {
-            return Some(LeftOut::Exempt);
+            return Some(EXEMPT);
         }
-        if row.tests.is_empty() && self.has_submitted_to_moodle(account) {
-            return Some(LeftOut::NotDownloaded);
-        }
-
-        if !row.tests.is_empty() && self.manual.lacks_row_for(row) {
-            return Some(LeftOut::NoManualRow);
+        if column.lacks_max {
+            return Some(NO_MAXIMUM);
         }
 
-        let has_score = !row.tests.is_empty() || row.manual_points().is_some();
-        let Some(grade) = grade else {
-            let is_known_to_be_empty = self.has_new_grades && current.is_some();
-            return if has_score || is_known_to_be_empty { None } else { Some(LeftOut::AbsentUnchecked) };
-        };
-        match Points::parse_signed(grade) {
-            Some(grade) if grade == points && (has_score || self.has_new_grades) => None,
-            _ if !has_score => Some(LeftOut::AbsentWithGrade),
-            Some(grade) if self.history.contains(account, grade) => None,
-            _ => Some(LeftOut::Entered),
+        let is_other_grade = grade.is_some() && shown != Some(points);
+        if row.is_absent() {
+            if self.has_submitted_to_moodle(account) {
+                return Some(NOT_DOWNLOADED);
+            }
+            if is_other_grade && row.manual_points().is_none() {
+                return Some(HAS_GRADE);
+            }
+            if points == Points::ZERO && !(self.has_new_grades && cell.is_some()) {
+                return Some(UNCHECKED);
+            }
         }
+        if is_other_grade && !shown.is_some_and(|shown| self.history.contains(account, shown)) {
+            return Some(ENTERED);
+        }
+        let exported = self.history.latest(account).map(|(points, _)| points);
+        if row.is_absent() && shown.max(exported) > Some(points) { Some(WOULD_FALL) } else { None }
+    }
+
+    /// Whether `row` has an upload or a submitter that the roster lacks, and whose ID does not prove it to be another
+    /// student.
+    fn may_be_of_absent_student(&self, row: &SubmissionScore) -> bool {
+        let upload = self.score_of(row.upload_name()).and_then(|score| score.account.as_ref());
+        row.has_note(NOT_ON_ROSTER) && upload.is_none_or(|account| account.platform == Platform::Other)
     }
 
     /// Whether Moodle's worksheet gives a time for this student's submission.
@@ -319,9 +300,12 @@ impl Gradebook<'_> {
     }
 }
 
-/// Whether `row` has an upload or a submitter that the roster lacks, and whose ID does not prove it to be another student.
-fn may_be_of_absent_student(row: &SubmissionScore) -> bool {
-    let has_platform_id = row.account.as_ref().is_some_and(|account| account.platform != Platform::Other);
-    let is_on_roster = row.upload.is_some();
-    row.has_note(NOT_ON_ROSTER) && (is_on_roster || !has_platform_id)
+impl Column {
+    /// Returns the total in `row` on the scale of the assignment, if the row has one.
+    fn scaled(&self, row: &SubmissionScore) -> Option<Points> {
+        let max = self.max.unwrap_or(row.total_possible());
+        let points = max.share(row.total()?, row.total_possible());
+        // Moodle would silently skip a grade above the maximum.
+        Some(if self.platform == Platform::Moodle { points.min(max) } else { points })
+    }
 }

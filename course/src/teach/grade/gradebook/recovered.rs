@@ -1,7 +1,7 @@
-//! Recovers the results that an earlier release has set aside. It kept their `results.json`, but not `students/`.
+//! Recovers the results that an earlier release has moved to `replaced/SELECTION/`. It kept their `results.json`, but not `students/`.
 
 use super::super::results;
-use super::{GROUP_HINT, IGNORED_SUBMISSION, NOT_ON_ROSTER, SUBMITTED_AS, replaced, saved, stored};
+use super::{GROUP_HINT, IGNORED_SUBMISSION, NOT_ON_ROSTER, SUBMITTED_AS, saved};
 use crate::teach::grade::download::upload::Upload;
 use crate::teach::grade::platform::account::{Account, StudentKey};
 use crate::teach::grade::platform::roster::Roster;
@@ -19,9 +19,9 @@ use std::path::Path;
 /// Why a submission that `results.json` lists without a valid score still has none.
 const NOT_KEPT: &str = "the result was not kept when another assignment was graded";
 
-/// Rebuilds `students/` in the set-aside results `dir`, if they lack it.
-pub fn rebuild_students(out: &Path, dir: &Path, selection: &Selection) -> Result<()> {
-    if dir.join(results::STUDENTS).exists() {
+/// Rebuilds `students/` in the results `dir`, if they lack both that and the table, as only such results do.
+pub fn rebuild_students(dir: &Path, selection: &Selection) -> Result<()> {
+    if dir.join(results::STUDENTS).exists() || dir.join("table.txt").exists() {
         return Ok(());
     }
     let Some(results) = files::read_json::<Value>(&dir.join("results.json")) else { return Ok(()) };
@@ -30,30 +30,24 @@ pub fn rebuild_students(out: &Path, dir: &Path, selection: &Selection) -> Result
     let partial = dir.join("students.new");
     tree::remove(&partial)?;
     files::create_dir(&partial)?;
-    for score in scores(out, &results, selection, saved::read_roster(dir, None)?.as_ref()).into_values() {
+    for score in scores(&results, saved::read_roster(dir, None)?.as_ref()).into_values() {
         let folder = partial.join(results::single_component(&score.student));
         match score.not_graded {
             None => results::student(&folder, selection, &score)?,
             Some(reason) => {
-                let upload = Upload { student: score.student, account: score.account, files: Vec::new() };
+                let upload = Upload::named(&score.student, score.account.as_ref());
                 let record =
                     NotGraded { datetime: score.datetime, ..NotGraded::new(&upload, selection, reason) };
                 results::not_graded(&folder, &record)?;
             }
         }
     }
-    replaced::rename(&partial, &dir.join(results::STUDENTS))
+    results::rename(&partial, &dir.join(results::STUDENTS))
 }
 
-fn scores(
-    out: &Path,
-    results: &Value,
-    selection: &Selection,
-    roster: Option<&Roster>,
-) -> BTreeMap<StudentKey, SubmissionScore> {
-    // The original result remains unless the student has submitted a later assignment.
-    let mut scores = stored::scores(out, selection, &Value::Null);
-    let mut names: BTreeSet<String> = scores.values().map(|score| score.student.clone()).collect();
+fn scores(results: &Value, roster: Option<&Roster>) -> BTreeMap<StudentKey, SubmissionScore> {
+    let mut scores = BTreeMap::new();
+    let mut names = BTreeSet::new();
     for row in ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten() {
         let row = match SubmissionScore::deserialize(row) {
             Ok(absent) if absent.tests.is_empty() => continue,

@@ -15,9 +15,6 @@ const ROSTER: &str = "saved-roster.csv";
 /// The copy of the earlier Canvas export that supplies the groups or the grades which the roster lacks.
 const SUPPLEMENT: &str = "saved-supplement.csv";
 
-/// The names of all these files.
-pub const FILES: [&str; 3] = [MANUAL_POINTS, ROSTER, SUPPLEMENT];
-
 /// Returns the `given` roster, or else the one that is saved in `dir`. It is supplemented from an earlier roster in
 /// `dir`, if that has the groups or the grades that it lacks.
 pub fn read_roster(dir: &Path, given: Option<Roster>) -> Result<Option<Roster>> {

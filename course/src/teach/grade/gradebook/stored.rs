@@ -1,19 +1,21 @@
 //! Reads the results of earlier runs.
 
-use super::super::results::{self, upload_history::UploadHistory};
+use super::earlier_uploads::EarlierUploads;
 use crate::teach::grade::download::identify::{KnownClass, platform_names};
 use crate::teach::grade::download::upload::{Upload, name_of};
-use crate::teach::grade::platform::account::{StudentKey, normalized};
+use crate::teach::grade::platform::account::normalized;
 use crate::teach::grade::platform::points::Points;
+use crate::teach::grade::results;
 use crate::teach::grade::scores::not_graded::{self, NotGraded};
 use crate::teach::grade::scores::score::SubmissionScore;
 use crate::teach::grade::scores::standard::Standard;
 use crate::workspace::selection::Selection;
+use anyhow::anyhow;
 use course_run::workspace::files;
 use serde_json::Value;
 use simnet::text::warn;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Returns the lab or the parts that `out` holds the results of, in the form that `--lab` accepts.
 pub fn stored_selection(out: &Path) -> Option<String> {
@@ -51,37 +53,42 @@ pub fn totals(results: &Value) -> BTreeMap<String, Points> {
     totals
 }
 
-/// Returns the standard of the last run that wrote to `out`, if it has recorded one.
+/// Returns the standard of the last run that wrote to `out`, or else that of the latest result there.
 pub fn stored_standard(out: &Path) -> Option<Standard> {
-    let mut results: Value = files::read_json(&out.join("results.json"))?;
-    serde_json::from_value(results.get_mut("standard")?.take()).ok()
+    let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
+    if let Ok(standard) = serde_json::from_value(results["standard"].clone()) {
+        return Some(standard);
+    }
+    let folders = files::entries(&out.join(results::STUDENTS));
+    let scores =
+        folders.iter().filter_map(|folder| files::read_json::<SubmissionScore>(&folder.join("marks.json")));
+    scores.max_by_key(|score| score.datetime.clone())?.standard
+}
+
+/// Returns the error for a run that names the assignment `requested`, although `out` holds the one that is `stored`.
+pub fn another_assignment(out: &Path, stored: &str, requested: &str) -> anyhow::Error {
+    let replaced = out.join("replaced");
+    let mut advice = "give each assignment its own --out".to_owned();
+    if replaced.is_dir() {
+        advice += &format!("; each directory in {} is one that you can pass as --out", replaced.display());
+    }
+    anyhow!("{} holds the results of {stored}, not {requested}; next: {advice}", out.display())
 }
 
 /// Like [`stored_selection`], but takes the contents of `results.json`.
-pub fn selection_in(results: &Value) -> Option<&str> {
+fn selection_in(results: &Value) -> Option<&str> {
     // Results without the key `selection` are for a whole lab.
     results["selection"].as_str().or_else(|| results["lab"].as_str()?.get(..2))
 }
 
-/// Gives each upload without an account that of the earlier result with its name, so that a directory such as
-/// `leeanna_1001` regrades that student.
-pub fn restore_accounts(out: &Path, uploads: &mut [Upload]) {
-    let folders = files::entries(&out.join(results::STUDENTS));
-    let by_name: BTreeMap<_, _> =
-        folders.iter().map(|folder| (normalized(&name_of(folder)), folder)).collect();
-    for upload in uploads.iter_mut().filter(|upload| upload.account.is_none()) {
-        let Some(folder) = by_name.get(&normalized(&upload.student)) else { continue };
-        if let Some(earlier) = files::read_json::<SubmissionScore>(&folder.join("marks.json")) {
-            upload.account = earlier.account;
-        } else if let Some(earlier) = files::read_json::<NotGraded>(&folder.join(not_graded::FILE)) {
-            upload.account = earlier.account;
-        }
-    }
+/// Reads the result for `selection` in a student's directory, even if a newer upload waits to be graded.
+pub fn result_in(dir: &Path, selection: &Selection) -> Option<SubmissionScore> {
+    files::read_json(&dir.join("marks.json")).filter(|score| is_result_of(selection, score))
 }
 
-/// Reads each student's most recent result for exactly the selected parts from `out`. `results` holds the contents of
-/// its `results.json`.
-pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<StudentKey, SubmissionScore> {
+/// Reads each student's most recent result for exactly the selected parts from `out`, and returns it with its
+/// directory. `results` holds the contents of its `results.json`.
+pub fn scores(out: &Path, selection: &Selection, results: &Value) -> Vec<(PathBuf, SubmissionScore)> {
     let folders = files::entries(&out.join(results::STUDENTS));
     let mut names = platform_names(&folders, &KnownClass::default());
 
@@ -92,12 +99,12 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
         if let Some(record) = files::read_json::<NotGraded>(&folder.join(not_graded::FILE))
             && record.selection == selection.argument()
         {
-            // Another grader's result may have been copied into the directory.
+            // A result from another machine may have been copied into the directory.
             let is_superseded = stored
                 .as_ref()
                 .is_some_and(|score| score.datetime > record.datetime && is_result_of(selection, score));
             if !is_superseded {
-                scores.push(record.into_row(selection));
+                scores.push((folder.clone(), record.into_row(selection)));
                 continue;
             }
         }
@@ -106,7 +113,7 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
             if path.exists() {
                 warn(format_args!("warning: {} is damaged; next: grade that student again", path.display()));
                 if let Some(row) = damaged_row(&name_of(folder), selection, results) {
-                    scores.push(row);
+                    scores.push((folder.clone(), row));
                 }
             }
             continue;
@@ -120,21 +127,26 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> BTreeMap<St
             score.not_graded = Some("the stored result was caused by a fault of the machine".to_owned());
         }
         // Another grader's result may have been copied over that of a later upload.
-        if let Some(origin) = &score.origin
-            && score.open_doubts().is_none()
-            && UploadHistory::read(folder).has_superseded(origin)
+        if score.is_from_earlier_release()
+            && score.doubt.is_none()
+            && EarlierUploads::read(folder, Some(&score)).has_superseded(&score)
         {
             score.not_graded =
                 Some("the stored result is that of an upload which a later one has superseded".to_owned());
         }
         if is_result_of(selection, &score) {
-            scores.push(score);
+            scores.push((folder.clone(), score));
         }
     }
 
-    // A student's later result replaces an earlier one in the map.
-    scores.sort_by_key(|score| (score.datetime.clone(), score.not_graded.is_some(), score.points));
-    scores.into_iter().map(|score| (score.key(), score)).collect()
+    // A later result replaces an earlier one in the map. The name tells a group from the member whose ID it has.
+    scores.sort_by_key(|(_, score)| (score.datetime.clone(), score.not_graded.is_some(), score.points));
+    let mut latest = BTreeMap::new();
+    for (folder, score) in scores {
+        let name = score.account.as_ref().map(|account| normalized(&account.name));
+        latest.insert((score.key(), name), (folder, score));
+    }
+    latest.into_values().collect()
 }
 
 /// Whether `score` is for exactly the selected parts.
@@ -156,6 +168,6 @@ fn damaged_row(student: &str, selection: &Selection, results: &Value) -> Option<
     let mut rows = ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten();
     let row = rows.find(|row| row["student"] == student);
     let account = row.and_then(|row| serde_json::from_value(row["account"].clone()).ok());
-    let upload = Upload { student: student.to_owned(), account, files: Vec::new() };
+    let upload = Upload { account, ..Upload::named(student, None) };
     Some(NotGraded::new(&upload, selection, "marks.json is damaged".to_owned()).into_row(selection))
 }

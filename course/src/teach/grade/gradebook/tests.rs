@@ -5,15 +5,21 @@ mod feedback;
 mod hosted;
 mod manual;
 mod names;
-mod replaced;
+mod overrides;
+mod stored_results;
 mod students;
 
 use super::*;
+use crate::teach::grade::class_files;
+use crate::teach::grade::download::identify::KnownClass;
 use crate::teach::grade::download::upload::UploadedFile;
+use crate::teach::grade::download::uploads::Download;
 use crate::teach::grade::platform::account;
+use crate::teach::grade::scores::origin::Origin;
 use crate::teach::grade::scores::score::{FORMAT, TestScore, Verdict};
-use crate::tree;
+use crate::teach::grade::scores::upload_check::UploadCheck;
 use course_run::lab::{self, Folder, Lab};
+use std::cell::RefCell;
 use std::fs;
 
 const LAB: &str = "number = 1\ntopic = \"x\"\ntitle = \"X\"\nsummary = \"\"\nstudent_files = []\nworlds = []\n\
@@ -31,6 +37,8 @@ const MOODLE: &str = "Identifier,Full name,Email address,Status,Group,Grade,Maxi
 struct Results {
     folder: tempfile::TempDir,
     selection: Selection,
+    /// The latest upload of each student, with its points.
+    download: RefCell<Vec<(Upload, u32)>>,
 }
 
 /// The flags of one run. The files are given by their contents.
@@ -38,14 +46,18 @@ struct Results {
 struct Flags<'a> {
     roster: Option<&'a str>,
     assignment: Option<&'a str>,
-    manual: Option<&'a str>,
+    manual: &'a [&'a str],
     overwrite: bool,
 }
 
 impl Results {
     fn new() -> Self {
         let lab = Lab { folder: Folder::read(Path::new("01-x")).unwrap(), sheet: lab::parse(LAB).unwrap() };
-        Results { folder: tempfile::tempdir().unwrap(), selection: Selection::whole(lab) }
+        Results {
+            folder: tempfile::tempdir().unwrap(),
+            selection: Selection::whole(lab),
+            download: RefCell::default(),
+        }
     }
 
     fn score(&self, upload: &Upload, points: u32) -> SubmissionScore {
@@ -55,6 +67,7 @@ impl Results {
             account: upload.account.clone(),
             attachment: upload.attachment(),
             format: FORMAT,
+            upload_check: Some(UploadCheck::default()),
             lab: self.selection.lab.folder.name.clone(),
             points,
             possible: 6,
@@ -64,7 +77,8 @@ impl Results {
         }
     }
 
-    /// Records the points of each uploaded file as `grade` does, and returns the warnings.
+    /// Adds files with these `points` to the download, records its results as `grade` does, and returns the warnings. A
+    /// run without files has no download. Every override earns 5 points.
     fn grade(
         &self,
         points: &[(&str, u32)],
@@ -74,10 +88,12 @@ impl Results {
         self.run(points, Flags { roster, assignment, ..Flags::default() })
     }
 
-    /// Like [`grade`](Self::grade), with all flags. The warning that every unchecked file gets is omitted.
+    /// Like [`grade`](Self::grade), with all flags. The warnings that every run without a new roster gets are omitted.
     fn run(&self, points: &[(&str, u32)], flags: Flags) -> Result<Vec<String>> {
         let mut warnings = self.all_warnings(points, flags)?;
-        warnings.retain(|warning| !warning.contains(".csv replaces any grade"));
+        warnings.retain(|warning| {
+            !warning.contains(".csv replaces any grade") && !warning.contains("there is no canvas.csv")
+        });
         Ok(warnings)
     }
 
@@ -91,27 +107,66 @@ impl Results {
         {
             files::write(&roster_path, roster)?;
         }
-        let uploads: Vec<Upload> = points.iter().map(|(file, _)| upload(file)).collect();
-        let mut book = Gradebook::open(
-            out,
-            &self.selection,
-            uploads.clone(),
-            roster.map(|_| Roster::read(&roster_path)).transpose()?,
-            assignment.map(str::to_owned),
-        )?;
+        let mut class = self.download.borrow().clone();
+        for (file, points) in points {
+            let upload = upload(file);
+            class.retain(|(earlier, _)| earlier.key() != upload.key());
+            class.push((upload, *points));
+        }
+        let mut download = Download::default();
+        if !points.is_empty() {
+            download.uploads = class.iter().map(|(upload, _)| upload.clone()).collect();
+        }
+        let mut sheets = Vec::new();
+        for (number, text) in manual.iter().enumerate() {
+            sheets.push(out.join(format!("sheet-{number}.csv")));
+            files::write(&sheets[number], text)?;
+        }
+
+        let roster = roster.map(|_| Roster::read(&roster_path)).transpose()?;
+        let mut book =
+            Gradebook::open(out, &self.selection, &download.uploads, roster, assignment.map(str::to_owned))?;
         book.overwrite = overwrite;
-        let manual_path = out.join("manual.csv");
-        files::write(&manual_path, manual.unwrap_or_default())?;
-        book.load_manual_points(manual.map(|_| &*manual_path))?;
+        if !points.is_empty() {
+            book.admit(&download, super::overrides::read(out, &KnownClass::default())?)?;
+        }
+        book.load_manual_points(&sheets)?;
         book.prepare_results()?;
-        for (upload, (_, points)) in uploads.iter().zip(points) {
-            let score = self.score(upload, *points);
-            results::student(&results::student_dir(out, &upload.student), &self.selection, &score)?;
+        for entry in std::mem::take(&mut book.entries) {
+            let listed = class.iter().find(|(upload, _)| *upload == entry.upload);
+            let mut score = self.score(&entry.upload, listed.map_or(5, |(_, points)| *points));
+            score.attachment = entry.attachment;
+            let downloaded = entry.downloaded.map(|_| Origin { attachment_id: None, contents: None });
+            score.upload_check =
+                Some(UploadCheck { is_override: entry.is_override, downloaded, ..UploadCheck::default() });
+            results::student(&results::student_dir(out, &score.student), &self.selection, &score)?;
             book.insert(score);
         }
-        crate::teach::grade::class_files::class(out, &book, &book.rows())?;
-        crate::teach::grade::class_files::reports(out, &book, &book.rows())?;
-        book.warnings(&book.rows())
+        self.download.replace(class);
+
+        let rows = book.rows();
+        class_files::class(out, &book, &rows)?;
+        class_files::reports(out, &book, &rows)?;
+        Ok(book.warnings(&rows))
+    }
+
+    fn path(&self, path: &str) -> PathBuf {
+        self.folder.path().join(path)
+    }
+
+    /// Returns each row of `grades.csv` that has a total, as in `ada_1001: 6`.
+    fn totals(&self) -> Vec<String> {
+        let rows = crate::spreadsheet::saved_rows(&self.read("grades.csv"));
+        let column = rows[0].iter().position(|heading| heading == "total").unwrap();
+        let with_total = rows[1..].iter().filter(|row| !row[column].is_empty());
+        with_total.map(|row| format!("{}: {}", row[0], row[column])).collect()
+    }
+
+    fn edit_marks(&self, student: &str, change: impl FnOnce(&mut Value)) {
+        let path = results::student_dir(self.folder.path(), student).join("marks.json");
+        let mut marks: Value = files::read_json(&path).unwrap();
+        change(&mut marks);
+        files::write(&path, marks.to_string()).unwrap();
     }
 
     fn read(&self, file: &str) -> String {
@@ -126,7 +181,7 @@ fn upload(file: &str) -> Upload {
 }
 
 #[test]
-fn regrading_replaces_a_students_row_and_keeps_the_others() {
+fn new_upload_takes_over_the_row_of_its_student() {
     let results = Results::new();
     results.grade(&[("ada_1001_5_a.zip", 1), ("ben_1002_6_a.zip", 2)], None, None).unwrap();
     results.grade(&[("adanew_LATE_1001_7_a.zip", 6)], None, None).unwrap();
@@ -134,10 +189,6 @@ fn regrading_replaces_a_students_row_and_keeps_the_others() {
         results.read("grades.csv"),
         "student,lab,points,max,part_a,remark,id,name,late,manual,total,total_max,comment\n\
         adanew_1001,01-x,6,6,6,,1001,adanew,late,,6,6,\nben_1002,01-x,2,6,2,,1002,ben,,,2,6,\n"
-    );
-    assert_eq!(
-        results.read("canvas.csv"),
-        "Student,ID,Section,Lab 01: X\nPoints Possible,,,6\nadanew,1001,,6\nben,1002,,2\n"
     );
     assert!(!results.folder.path().join("students/ada_1001").exists());
 }
@@ -153,12 +204,8 @@ fn stored_results_without_accounts_are_matched_by_the_name_of_their_upload() {
         files::write(&results::student_dir(results.folder.path(), name).join("marks.json"), json.to_string())
             .unwrap();
     }
-    results.grade(&[("ada_LATE_1001_7_a.zip", 6)], None, None).unwrap();
-    assert!(
-        results.read("canvas.csv").ends_with(",6\nada,1001,,6\nben,1002,,1\n"),
-        "{}",
-        results.read("canvas.csv")
-    );
+    results.grade(&[("ada_LATE_1001_7_a.zip", 6), ("ben_1002_6_a.zip", 1)], None, None).unwrap();
+    assert_eq!(results.totals(), ["ada_1001: 6", "ben_1002: 1"]);
 }
 
 #[test]
@@ -166,7 +213,7 @@ fn results_without_a_standard_are_exported_until_a_newer_result_joins_them() {
     let results = Results::new();
     results.grade(&[("ada_1001_5_a.zip", 1), ("ben_1002_6_a.zip", 2)], None, None).unwrap();
     results.grade(&[], None, None).unwrap();
-    assert!(results.read("canvas.csv").ends_with("ada,1001,,1\nben,1002,,2\n"));
+    assert_eq!(results.totals(), ["ada_1001: 1", "ben_1002: 2"]);
 
     let newer = SubmissionScore {
         standard: Some(Standard::default()),
@@ -174,18 +221,8 @@ fn results_without_a_standard_are_exported_until_a_newer_result_joins_them() {
     };
     results::json(&results.folder.path().join("students/ada_1001/marks.json"), &newer).unwrap();
     results.grade(&[], None, None).unwrap();
-    assert!(results.read("canvas.csv").ends_with("Possible,,,6\nada,1001,,6\n"));
+    assert_eq!(results.totals(), ["ada_1001: 6"]);
     assert!(results.read("grades.csv").contains("ben_1002,01-x,,6,,\"not graded: outdated"));
-}
-
-#[test]
-fn results_of_another_lab_are_not_mixed_in() {
-    let mut results = Results::new();
-    results.grade(&[("leeanna_1001_5_a.zip", 1)], Some(CANVAS), Some("Paxos")).unwrap();
-    results.selection.lab.folder = Folder::read(Path::new("02-y")).unwrap();
-    results.grade(&[("ben", 2)], None, None).unwrap();
-    assert!(results.read("grades.csv").ends_with("comment\nben,02-y,2,6,2,,,ben,,,2,6,\n"));
-    assert!(!results.folder.path().join("canvas.csv").exists());
 }
 
 #[test]
@@ -193,8 +230,7 @@ fn canvas_roster_adds_absent_students_and_is_remembered() {
     let results = Results::new();
     results.grade(&[("leeanna_1001_5_a.zip", 4)], Some(CANVAS), Some("paxos")).unwrap();
     assert!(results.read("grades.csv").contains("0,6,0,nothing was submitted,1003,"));
-    // A directory is matched by the student's login.
-    assert_eq!(results.grade(&[("bbo", 6)], Some(CANVAS), None).unwrap(), [""; 0]);
+    assert_eq!(results.grade(&[("boben_1003_6_a.zip", 6)], Some(CANVAS), None).unwrap(), [""; 0]);
     assert_eq!(
         results.read("canvas.csv"),
         "\u{feff}Student,ID,Section,Paxos (77)\nPoints Possible,,,10\n\"Bo, Ben\",1003,,10\n\"Lee, Anna\",1001,,6.67\n\"Müller, Jörg\",1002,,0\n"
@@ -205,22 +241,12 @@ fn canvas_roster_adds_absent_students_and_is_remembered() {
 #[test]
 fn students_who_wait_to_be_graded_are_not_listed_as_absent() {
     let results = Results::new();
-    let path = results.folder.path().join("export.csv");
-    let uploads = [upload("leeanna_1001_5_a.zip")];
-    files::write(&path, CANVAS).unwrap();
-    let book = Gradebook::open(
-        results.folder.path(),
-        &results.selection,
-        uploads.into(),
-        Roster::read(&path).ok(),
-        None,
-    )
-    .unwrap();
-    book.prepare_results().unwrap();
-    crate::teach::grade::class_files::class(results.folder.path(), &book, &book.rows()).unwrap();
+    let mut book = Gradebook::open(results.folder.path(), &results.selection, &[], None, None).unwrap();
+    book.mark_waiting(&upload("leeanna_1001_5_a.zip")).unwrap();
 
-    // The run is interrupted here, and the next one grades another student.
-    results.grade(&[("boben_1003_6_a.zip", 6)], Some(CANVAS), Some("Paxos")).unwrap();
+    // The run is interrupted here, and the next one has no submissions.
+    results.grade(&[], Some(CANVAS), Some("Paxos")).unwrap();
+
     assert!(results.read("grades.csv").contains("leeanna_1001,01-x,,6,,not graded: "));
     assert!(!results.read("canvas.csv").contains("1001"));
 }
@@ -240,7 +266,7 @@ fn a_damaged_result_is_not_taken_for_a_missing_submission() {
 #[test]
 fn a_stored_result_of_a_killed_compiler_is_not_exported() {
     let results = Results::new();
-    results.grade(&[("ada_1001_5_a.zip", 1)], None, None).unwrap();
+    results.grade(&[("ada_1001_5_a.zip", 1), ("ben_1002_6_a.zip", 2)], None, None).unwrap();
     let mut marks: Value = serde_json::from_str(&results.read("students/ada_1001/marks.json")).unwrap();
     marks.as_object_mut().unwrap().remove("format");
     let error =
@@ -248,15 +274,16 @@ fn a_stored_result_of_a_killed_compiler_is_not_exported() {
     marks["broken"] = serde_json::json!([{ "file": "src/a.rs", "functions": [], "error": error }]);
     results::json(&results.folder.path().join("students/ada_1001/marks.json"), &marks).unwrap();
 
-    results.grade(&[("ben_1002_6_a.zip", 2)], None, None).unwrap();
-    assert!(results.read("canvas.csv").ends_with("Possible,,,6\nben,1002,,2\n"));
+    results.grade(&[], None, None).unwrap();
+    assert_eq!(results.totals(), ["ben_1002: 2"]);
     assert!(results.read("grades.csv").contains("ada_1001,01-x,,6,,not graded: "));
 }
 
 #[test]
 fn moodle_file_has_the_columns_that_the_worksheet_import_requires() {
     let results = Results::new();
-    results.grade(&[("=Ben B_2002_assignsubmission_file", 5)], None, None).unwrap();
+    let worksheet = "Identifier,Full name,Email address,Grade,Maximum Grade,Last modified (grade)\nParticipant 2002,=Ben B,,,6,-\n";
+    results.grade(&[("=Ben B_2002_assignsubmission_file", 5)], Some(worksheet), None).unwrap();
     let header = "Identifier,Full name,Email address,Grade,Maximum Grade,Last modified (grade)";
     assert_eq!(results.read("moodle.csv"), format!("{header}\nParticipant 2002,'=Ben B,,5,6,{TIME}\n"));
 }
@@ -274,10 +301,7 @@ fn a_list_of_names_matches_canvas_uploads_without_merging_namesakes() {
     let results = Results::new();
     let uploads = [("leeanna_1001_5_a.zip", 1), ("leeanna_1002_6_a.zip", 2), ("vanbergbo_1003_7_a.zip", 3)];
     assert_eq!(results.grade(&uploads, Some("Anna Lee\nBo van Berg\n"), None).unwrap(), [""; 0]);
-    assert!(
-        results.read("canvas.csv").ends_with(",6\nleeanna,1001,,1\nleeanna,1002,,2\nvanbergbo,1003,,3\n")
-    );
-    assert_eq!(results.read("grades.csv").lines().count(), 4);
+    assert_eq!(results.totals(), ["leeanna_1001: 1", "leeanna_1002: 2", "vanbergbo_1003: 3"]);
 }
 
 #[test]
@@ -293,7 +317,7 @@ fn moodle_group_id_is_never_taken_for_a_participant_id() {
         "Participant 13,Cy Do,c@example.org,0,100",
     ];
     assert_eq!(rows, expected);
-    assert!(warnings.contains(&"not on the roster: 1 row, such as Green_12".to_owned()), "{warnings:?}");
+    assert!(warnings.contains(&"not on the roster: Green_12".to_owned()), "{warnings:?}");
 }
 
 #[test]
@@ -307,19 +331,16 @@ fn canvas_group_needs_the_group_export() {
     let groups = "name,canvas_user_id,user_id,login_id,sections,group_name\nAnna,1001,,,A,Team 1\nBen,1003,,,A,Team 1\nCy,1004,,,A,\n";
     // The group export does not show whether Cy has a grade.
     let warnings = results.grade(&uploads, Some(groups), None).unwrap();
-    assert!(warnings.len() == 1 && warnings[0].ends_with("such as Cy_1004"), "{warnings:?}");
+    assert!(warnings.len() == 1 && warnings[0].ends_with(": Cy_1004"), "{warnings:?}");
     assert!(results.read("canvas.csv").ends_with("Anna,1001,,10\nBen,1003,,10\n"));
 }
 
 #[test]
-fn anonymous_canvas_submissions_get_rows_but_no_import_file() {
+fn anonymous_canvas_submission_gets_a_row_with_a_reason() {
     let results = Results::new();
-    let warnings = results.grade(&[("anon_Ab3xZ_5_a.zip", 6)], None, None).unwrap();
-    assert!(warnings[0].contains("the student's ID is unknown"), "{warnings:?}");
-    assert!(
-        results.read("grades.csv").contains(",anon_Ab3xZ,")
-            && !results.folder.path().join("canvas.csv").exists()
-    );
+    results.grade(&[("anon_Ab3xZ_5_a.zip", 6)], Some(CANVAS), Some("Paxos")).unwrap();
+    assert!(results.read("grades.csv").contains("anon_Ab3xZ,01-x,6,6,6,not exported: the student's ID"));
+    assert!(!results.read("canvas.csv").contains("Ab3xZ"));
 }
 
 #[test]
@@ -344,7 +365,7 @@ fn only_a_strictly_newer_result_beats_a_mark() {
         datetime: TIME.to_owned(),
         ..NotGraded::new(&ada, &results.selection, WAITING.to_owned())
     };
-    let is_graded = || stored::scores(out, &results.selection, &Value::Null)[&ada.key()].not_graded.is_none();
+    let is_graded = || stored::scores(out, &results.selection, &Value::Null)[0].1.not_graded.is_none();
     results::not_graded(&folder, &mark).unwrap();
 
     for (datetime, counts) in [("2026-06-01T14:32:00Z", false), (TIME, false), ("2026-06-01T14:32:02Z", true)]

@@ -49,8 +49,7 @@ pub fn value(score: &SubmissionScore) -> Value {
         }
         tests.push(entry);
     }
-    json!({
-        "score": score.total(),
+    let mut result = json!({
         "execution_time": score.millis.div_ceil(1_000),
         "output": overview(score),
         "output_format": "text",
@@ -59,7 +58,11 @@ pub fn value(score: &SubmissionScore) -> Value {
         "visibility": "visible",
         "stdout_visibility": "hidden",
         "tests": tests,
-    })
+    });
+    if let Some(total) = score.total() {
+        result["score"] = json!(total);
+    }
+    result
 }
 
 /// Describes a failed test without its output, which may name the secret seed.
@@ -85,7 +88,7 @@ fn without_output(test: &TestScore) -> String {
 /// Returns the text above the list of tests: any doubt, the score, remarks and compile errors.
 fn overview(score: &SubmissionScore) -> String {
     let mut lines = Vec::from_iter(score.doubt_for_student());
-    lines.push(format!("{}: {} of {} points", score.lab, score.total(), score.total_possible()));
+    lines.push(format!("{}: {}", score.lab, score.describe_total()));
     lines.extend(score.comment().lines().map(str::to_owned));
     for note in &score.notes {
         // The remark about a skipped test quotes its output.

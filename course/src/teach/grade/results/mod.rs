@@ -3,8 +3,7 @@
 //! ```text
 //! RESULTS/students/NAME/   index.html (the student's report), marks.json,
 //!                          gradescope.json, classroom50.json, github-output.txt;
-//!                          not-graded.json, which takes precedence unless marks.json is newer;
-//!                          uploads/, the history of the student's uploads
+//!                          not-graded.json, which takes precedence unless marks.json is newer
 //! ```
 
 mod classroom50;
@@ -14,7 +13,6 @@ pub(crate) mod junit;
 pub mod links;
 pub(crate) mod page;
 pub mod reports_archive;
-pub mod upload_history;
 
 use super::scores::not_graded::{self, NotGraded};
 use super::scores::score::{SubmissionScore, TestScore};
@@ -29,20 +27,11 @@ use std::path::{Path, PathBuf};
 /// The page about the class, which only the instructor gets.
 pub const CLASS_PAGE: &str = "class.html";
 
-/// The files with the scores of the whole class.
-pub const CLASS_FILES: [&str; 8] = [
-    CLASS_PAGE,
-    "canvas.csv",
-    "moodle.csv",
-    "table.txt",
-    "grades.csv",
-    "tests.csv",
-    "junit.xml",
-    "results.json",
-];
-
 /// The directory that has a subdirectory for each student.
 pub const STUDENTS: &str = "students";
+
+/// The directory in which the instructor puts the files that replace uploads.
+pub const OVERRIDES: &str = "override";
 
 /// The files in the directory of a graded student, besides `marks.json`.
 const REPORT_FILES: [&str; 4] = ["index.html", "gradescope.json", "classroom50.json", "github-output.txt"];
@@ -85,11 +74,6 @@ pub fn single_component(name: &str) -> String {
     }
 }
 
-/// Reads the result in a student's directory, even if a newer upload waits to be graded.
-pub fn stored_score(out: &Path, name: &str) -> Option<SubmissionScore> {
-    files::read_json(&student_dir(out, name).join("marks.json"))
-}
-
 /// Turns a name from the roster, which may contain any character, into a single file name.
 pub fn directory_name(student: &str) -> String {
     student.replace('/', "_").trim_start_matches('.').to_owned()
@@ -111,9 +95,9 @@ pub fn json(path: &Path, value: &impl Serialize) -> Result<()> {
     files::write(path, pretty_json(value)?)
 }
 
-/// Writes `value` as JSON or, if it `is_empty`, removes the file.
-pub fn json_or_remove(path: &Path, value: &impl Serialize, is_empty: bool) -> Result<()> {
-    if is_empty { remove(path) } else { json(path, value) }
+/// Renames a file or a directory.
+pub fn rename(from: &Path, to: &Path) -> Result<()> {
+    fs::rename(from, to).with_context(|| format!("cannot move {} to {}", from.display(), to.display()))
 }
 
 /// Removes a file if it exists.

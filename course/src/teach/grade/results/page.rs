@@ -49,11 +49,7 @@ pub fn text(selection: &Selection, score: &SubmissionScore) -> String {
     if let Some(doubt) = score.doubt_for_student() {
         out.push_str(&format!("<p class=\"no\">{}</p>\n", escape_html(&doubt)));
     }
-    out.push_str(&format!(
-        "<p><b>{student}</b>: {} of {} points</p>\n",
-        score.total(),
-        score.total_possible()
-    ));
+    out.push_str(&format!("<p><b>{student}</b>: {}</p>\n", score.describe_total()));
     out.push_str(&causes_section(&selection.lab, score));
     if !score.notes.is_empty() {
         let notes: String = score.notes.iter().map(|note| format!("<li>{}\n", escape_html(note))).collect();

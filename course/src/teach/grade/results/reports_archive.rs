@@ -50,15 +50,10 @@ const TARGETS: [Target; 2] = [
 
 /// Removes the archives from the results `out`.
 pub fn remove(out: &Path) -> Result<()> {
-    for file in files() {
-        super::remove(&out.join(file))?;
+    for target in TARGETS {
+        super::remove(&out.join(target.file))?;
     }
     Ok(())
-}
-
-/// Returns the names of the archives.
-pub fn files() -> [&'static str; 2] {
-    TARGETS.map(|target| target.file)
 }
 
 /// Writes an archive to `out` for each platform that has any of the `reports`. Returns the lines that tell the

@@ -9,3 +9,4 @@ pub(crate) mod score;
 pub(crate) mod standard;
 pub(crate) mod timestamp;
 pub(crate) mod unscored;
+pub(crate) mod upload_check;

@@ -5,9 +5,9 @@
 use super::origin::Origin;
 use super::standard::Standard;
 use super::unscored::UnscoredTask;
+use super::upload_check::UploadCheck;
 use crate::scoring::failure::{Failure, HEAVY_PRINTING_BYTES};
 use crate::scoring::partial_build::BrokenFile;
-use crate::spreadsheet;
 use crate::teach::grade::platform::account::{self, Account, Attachment, StudentKey};
 use crate::teach::grade::platform::points::Points;
 use crate::teach::starter::regions;
@@ -18,12 +18,9 @@ use std::collections::BTreeSet;
 /// The version of the rules by which a score was produced. Results without a version may contain faults of the
 /// machine, those before version 3 have no standard, those before version 4 are never doubtful, those before version 6
 /// have no commit, those before version 7 may have been linked with the unsolved build of an imported lab, those
-/// before version 8 list no tasks without points, and may depend on the user's umask and lint flags, and those before
-/// version 9 have no origin.
-pub const FORMAT: u32 = 9;
-
-/// The first [`FORMAT`] of a release that keeps the results in `replaced/`.
-pub const FIRST_FORMAT_WITH_REPLACED: u32 = 6;
+/// before version 8 list no tasks without points, and may depend on the user's umask and lint flags, those before
+/// version 9 have no origin, and those before version 10 have no upload check.
+pub const FORMAT: u32 = 10;
 
 /// The first [`FORMAT`] in which the imported labs are certain to be solved.
 pub const FIRST_FORMAT_WITH_SOLVED_IMPORTS: u32 = 7;
@@ -45,6 +42,9 @@ pub struct SubmissionScore {
     /// Which of the student's uploads was graded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
+    /// Where that upload came from, and how the download compares with earlier ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload_check: Option<UploadCheck>,
     /// The name of the lab's directory, such as `07-paxos`.
     pub lab: String,
     /// The points earned in the tests.
@@ -91,12 +91,15 @@ pub struct SubmissionScore {
     /// Why the submission has no score. If this is set, the points are meaningless and must not be written.
     #[serde(skip)]
     pub not_graded: Option<String>,
-    /// In the row of a student on the roster, the key of the upload that has earned the score.
+    /// In a row of the gradebook, why the student is not exported although the tests have a score.
     #[serde(skip)]
-    pub upload: Option<StudentKey>,
+    pub left_out: Option<&'static str>,
+    /// In a row of the gradebook, the name of the upload that has earned the score.
+    #[serde(skip)]
+    pub upload: Option<String>,
 }
 
-/// The start of the reason why a doubtful upload has no score in the class's files.
+/// The start of the reason why a result that needs `--accept` has no score in the class's files.
 pub const HELD_BACK: &str = "held back";
 
 /// The doubt that a score is that of the code which the student meant to hand in.
@@ -235,10 +238,37 @@ impl SubmissionScore {
         account::key(&self.student, self.account.as_ref())
     }
 
-    /// Whether `cell` is the student's ID, which a spreadsheet may have reformatted.
-    pub fn has_id(&self, cell: &str) -> bool {
-        let Some(account) = &self.account else { return false };
-        account.id == cell || spreadsheet::whole_number(cell).is_some_and(|id| id.to_string() == account.id)
+    /// Returns the name of the upload that has earned the score in this row. For a member of a group, it is the group's.
+    pub fn upload_name(&self) -> &str {
+        self.upload.as_ref().unwrap_or(&self.student)
+    }
+
+    /// Whether this is the row of a student who submitted nothing.
+    pub fn is_absent(&self) -> bool {
+        self.tests.is_empty() && self.not_graded.is_none()
+    }
+
+    /// Whether the total in this row is exported.
+    pub fn is_exported(&self) -> bool {
+        self.not_graded.is_none() && self.left_out.is_none()
+    }
+
+    /// Whether this is the result of a release that kept no [`UploadCheck`].
+    pub fn is_from_earlier_release(&self) -> bool {
+        !self.tests.is_empty() && self.upload_check.is_none()
+    }
+
+    /// Returns the points of this result or, if it is held back, those of the last one that was not.
+    pub fn released_points(&self) -> Option<u32> {
+        if self.held_back().is_some() || self.shows_machine_fault() {
+            return self.upload_check.as_ref()?.released_points;
+        }
+        Some(self.points)
+    }
+
+    /// Whether the graded upload is an override.
+    pub fn is_override(&self) -> bool {
+        self.upload_check.as_ref().is_some_and(|check| check.is_override)
     }
 
     /// Returns the sum of the student's manual points, or `None` if the student has none.
@@ -251,10 +281,23 @@ impl SubmissionScore {
         self.manual.as_ref().map_or("", |manual| &manual.comment)
     }
 
-    /// Returns the points of the tests plus the manual points. A penalty cannot make the total negative.
-    pub fn total(&self) -> Points {
+    /// Returns the points of the tests plus the manual points, or `None` if the student is not graded or not marked
+    /// yet. A penalty cannot make the total negative.
+    pub fn total(&self) -> Option<Points> {
+        let is_unmarked = !self.is_absent() && self.manual.as_ref().is_some_and(ManualScore::is_incomplete);
+        if self.not_graded.is_some() || is_unmarked {
+            return None;
+        }
         let sum = Points::from(self.points) + self.manual_points().unwrap_or(Points::ZERO);
-        sum.max(Points::ZERO)
+        Some(sum.max(Points::ZERO))
+    }
+
+    /// Returns the total for the student's own results, as in `9.5 of 10 points`.
+    pub fn describe_total(&self) -> String {
+        match self.total() {
+            Some(total) => format!("{total} of {} points", self.total_possible()),
+            None => "not marked yet".to_owned(),
+        }
     }
 
     /// Returns the maximum of the tests plus that of the manual points.
@@ -284,7 +327,14 @@ impl SubmissionScore {
         self.tests.iter().any(|test| matches!(test.verdict, Verdict::Stopped | Verdict::NotRun))
     }
 
-    /// Returns the reasons for which the score is held back, in one line, or `None` if it is not.
+    /// Returns all reasons for which the score is held back, in one line, or `None` if it is not.
+    pub fn held_back(&self) -> Option<String> {
+        let mut reasons = Vec::from_iter(self.upload_check.as_ref().and_then(UploadCheck::reason));
+        reasons.extend(self.open_doubts());
+        if reasons.is_empty() { None } else { Some(reasons.join("; ")) }
+    }
+
+    /// Returns the doubts about the upload in one line, or `None` if there are none or they were accepted.
     pub fn open_doubts(&self) -> Option<String> {
         match &self.doubt {
             Some(doubt) if !doubt.is_accepted => Some(doubt.reasons.join("; ")),
@@ -292,7 +342,7 @@ impl SubmissionScore {
         }
     }
 
-    /// Returns the text with which the student's own results start if the score is held back.
+    /// Returns the text with which the student's own results start if the upload is doubtful.
     pub fn doubt_for_student(&self) -> Option<String> {
         Some(format!(
             "This score may be too low: {}. Upload the archive that `cargo course submit {}` writes.",
@@ -339,7 +389,10 @@ impl SubmissionScore {
         if let Some(reason) = &self.not_graded {
             return format!("not graded: {reason}");
         }
-        let mut remarks = Vec::new();
+        let mut remarks = Vec::from_iter(self.left_out.map(|reason| format!("not exported: {reason}")));
+        if self.is_override() {
+            remarks.push("graded the override".to_owned());
+        }
         if let Some(doubt) = &self.doubt {
             remarks.push(format!("accepted although {}", doubt.reasons.join("; ")));
         }
@@ -393,10 +446,22 @@ pub struct Item {
     pub possible: Option<Points>,
 }
 
+impl Item {
+    /// Whether the item has this name, apart from its case.
+    pub fn is_named(&self, name: &str) -> bool {
+        self.name.to_lowercase() == name.to_lowercase()
+    }
+}
+
 impl ManualScore {
     /// Returns the sum of the points, or `None` if the student has none.
     pub fn points(&self) -> Option<Points> {
         self.items.iter().filter_map(|item| item.points).reduce(|sum, points| sum + points)
+    }
+
+    /// Returns the points in the column with this name, or `None` if there are none.
+    pub fn points_in(&self, column: &str) -> Option<Points> {
+        self.items.iter().find(|item| item.is_named(column))?.points
     }
 
     /// Returns the amount that the items add to the maximum score.

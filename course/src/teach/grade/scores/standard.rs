@@ -3,7 +3,6 @@
 //! Two scores are comparable only if they have the same standard, so the gradebook exports no others together.
 
 use crate::syntax::code_lines;
-use crate::teach::grade::args::Args;
 use crate::teach::grade::submission::graded_starter;
 use crate::tree::{self, File, Tree};
 use crate::workspace::selection::Selection;
@@ -36,9 +35,12 @@ pub struct Standard {
 /// The values of `--limit`, `--total` and `--memory`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct LimitFlags {
-    limit: Option<u64>,
-    total: Option<u64>,
-    memory: u64,
+    /// The CPU time for each test, in seconds.
+    pub limit: Option<u64>,
+    /// The time for all tests of a submission, in seconds.
+    pub total: Option<u64>,
+    /// The memory for each test, in MB.
+    pub memory: u64,
 }
 
 impl Standard {
@@ -46,7 +48,7 @@ impl Standard {
     pub fn current(
         workspace: &Workspace,
         selection: &Selection,
-        args: &Args,
+        limits: LimitFlags,
         first_seed: Option<u64>,
     ) -> Result<Self> {
         let lab = &selection.lab;
@@ -56,7 +58,7 @@ impl Standard {
             lab: lab_hash(lab, &starter),
             dependencies: dependencies_hash(lab, starter.iter()),
             first_seed: first_seed.unwrap_or(0),
-            limits: LimitFlags { limit: args.limit, total: args.total, memory: args.memory },
+            limits,
         })
     }
 

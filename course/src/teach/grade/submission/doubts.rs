@@ -30,12 +30,6 @@ const MAX_REASONS: usize = 10;
 pub const INNER_ARCHIVE_RULE: &str =
     " if it is next to another archive or a file of the lab, or is nested more deeply";
 
-/// Why an upload without an attachment ID is doubtful if it is not the latest. The student may have gone back to it.
-pub const EQUALS_SUPERSEDED: &str = "the upload equals an earlier one, which a later upload has superseded";
-
-/// Why an upload is doubtful if one of the student's came from a platform, another by email, and their order is unknown.
-pub const UNKNOWN_ORDER: &str = "the student has an upload from the platform and one that came in another way, and either may be the later one";
-
 /// The most files of one name that are considered, which bounds the work for each uploaded file.
 const MAX_NAMESAKES: usize = 16;
 

@@ -1,51 +1,59 @@
-//! Runs seeded sequences of what an instructor does in a term, and compares each export with a [`model`].
+//! Runs seeded sequences of what an instructor and two assistants do in a term, and compares each export with a
+//! [`model`].
 //!
-//! Two assignments share one `--out`. `GRADING_TERMS` sets the number of sequences.
+//! Each of two assignments has one command, which is repeated. `GRADING_TERMS` sets the number of sequences.
 
 mod model;
 
-use super::{Class, FILE, require_sandbox};
+use super::{Class, FILE, require_sandbox, results_without_times};
 use crate::fixture::{self, CommandOutput};
-use model::{Assignment, CANVAS_POINTS, ENTERED_GRADE, Expected, MANUAL_POINTS, Work};
+use model::{Assignment, CANVAS_POINTS, ENTERED_GRADE, Expected, MANUAL_POINTS, Upload, Work};
 use simnet::random::{Purpose, Random};
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::path::Path;
+use std::process::{Command, Stdio};
 
 /// The ID of the first student. The others follow.
 const FIRST_ID: u32 = 1001;
 
-const NAMES: [&str; 5] = ["ada", "ben", "cy", "dee", "eve"];
-
-/// Titles of the second assignment that could be taken for that of the first, `Lab 1`, with an ID.
-const SECOND_TITLES: [&str; 2] = ["Lab 1 (part 2)", "Lab 1 (2)"];
+/// The students' names, which are also their logins, in the order of their IDs.
+const NAMES: [&str; 6] = ["ada", "ben", "cy", "dee", "eve", "fay"];
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    GradeClass,
-    LateUpload,
-    /// Passes a file of manual points, and then one with another column, which is refused.
-    ManualPoints,
+    /// Two students upload to Canvas.
+    Upload,
+    /// The instructor saves an emailed file, and updates the results before grading it.
+    AddOverride,
+    DeleteOverride,
+    /// The instructor passes a download that lacks a student, which is refused.
+    PartialDownload,
+    /// An assistant marks their half of the class. Their sheet alone is refused if the other has marked too.
+    Mark {
+        assistant: usize,
+    },
     /// A student joins, and the instructor enters a grade in Canvas.
     NewRoster,
     Accept,
     /// Relaxes the test of Part B, or undoes that.
     ChangeTest,
     Interrupt,
-    InterruptBuild,
 }
 
-const STEPS: [Step; 8] = [
-    Step::GradeClass,
-    Step::LateUpload,
-    Step::ManualPoints,
+const STEPS: [Step; 12] = [
+    Step::Upload,
+    Step::Upload,
+    Step::AddOverride,
+    Step::AddOverride,
+    Step::DeleteOverride,
+    Step::PartialDownload,
+    Step::Mark { assistant: 0 },
+    Step::Mark { assistant: 1 },
     Step::NewRoster,
     Step::Accept,
     Step::ChangeTest,
     Step::Interrupt,
-    Step::InterruptBuild,
 ];
 
 struct Term {
@@ -55,24 +63,29 @@ struct Term {
     assignments: [Assignment; 2],
     /// The index of the assignment that the instructor works on.
     week: usize,
-    /// The last ID that Canvas has given to a file.
-    attachment_id: u32,
+    /// The number of the last upload, from which Canvas's IDs of its files follow.
+    last_upload: u32,
 }
 
 #[test]
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn every_export_of_a_term_matches_the_model() {
     require_sandbox();
-    let terms = std::env::var("GRADING_TERMS").map_or(2, |terms| terms.parse().expect("a number of terms"));
+    let terms = std::env::var("GRADING_TERMS").map_or(1, |terms| terms.parse().expect("a number of terms"));
     for seed in 0..terms {
         let mut term = Term::new(seed);
-        let mut steps = [STEPS, STEPS].concat();
+        let mut steps = Vec::new();
+        for week in [0, 1] {
+            term.week = week;
+            term.take(Step::Upload);
+            steps.extend(STEPS.map(|step| (step, week)));
+        }
         term.random.shuffle(&mut steps);
 
-        for step in steps {
-            let week = *term.random.pick(&[0, 1]);
+        for (step, week) in steps {
             println!("seed {seed}: {step:?} in week {week}");
-            term.take_in_week(step, week);
+            term.week = week;
+            term.take(step);
         }
     }
 }
@@ -82,13 +95,10 @@ impl Term {
         Term {
             class: Class::new(),
             random: Random::new(seed, Purpose::Workload),
-            students: (FIRST_ID..FIRST_ID + 3).collect(),
-            assignments: [
-                Assignment::new('a', "Lab 1"),
-                Assignment::new('b', SECOND_TITLES[seed as usize % 2]),
-            ],
+            students: (FIRST_ID..FIRST_ID + 4).collect(),
+            assignments: [Assignment::new('a', "Lab 1"), Assignment::new('b', "Lab 1 (2)")],
             week: 0,
-            attachment_id: 50_000,
+            last_upload: 25_000,
         }
     }
 
@@ -96,176 +106,216 @@ impl Term {
         &mut self.assignments[self.week]
     }
 
-    /// Takes a step, and asserts that the files of the other week stay as they were.
-    fn take_in_week(&mut self, step: Step, week: usize) {
-        let other = self.files_of(1 - week);
-        self.week = week;
-
-        if !self.assignment().has_results() {
-            self.take(Step::GradeClass);
-        }
-        self.take(step);
-
-        assert!(self.files_of(1 - week) == other, "the files of week {} have changed", 1 - week);
-    }
-
     fn take(&mut self, step: Step) {
         let mut students = self.students.clone();
         self.random.shuffle(&mut students);
+        let submitter =
+            students.iter().copied().find(|student| self.assignment().download.contains_key(student));
 
-        let (flags, needs_roster) = match step {
-            Step::GradeClass => (vec![self.download(&students[1..])], true),
-            Step::LateUpload => (vec![self.download(&students[..1])], false),
-            Step::ManualPoints => {
-                self.enter_manual_points();
-                let other = self.write("late.csv", &format!("id,late\n{},-1\n", students[0]));
-                let refused =
-                    fixture::output_of(&mut self.command(vec!["--manual".to_owned(), other], false));
-                refused.expect_usage_error(&["the column `design`"]);
-                (Vec::new(), true)
+        match (step, submitter) {
+            (Step::Upload, _) | (_, None) => self.upload(&students[..2]),
+            (Step::AddOverride, Some(student)) => {
+                let upload = self.random_upload();
+                self.assignment().overrides.insert(student, upload);
+                self.update(&[]);
             }
-            Step::Accept => match self.assignment().accept_one() {
-                Some(student) => (vec!["--accept".to_owned(), student.to_string()], false),
-                None => (Vec::new(), true),
-            },
-            Step::NewRoster => {
+            (Step::DeleteOverride, _) => {
+                self.assignment().overrides.pop_first();
+                self.update(&[]);
+            }
+            (Step::PartialDownload, Some(student)) => self.pass_download_without(student),
+            (Step::Mark { assistant }, _) => self.mark(assistant),
+            (Step::NewRoster, _) => {
                 self.students.push(FIRST_ID + students.len() as u32);
                 self.assignment().canvas.insert(students[0], ENTERED_GRADE);
-                (Vec::new(), true)
             }
-            Step::ChangeTest => {
+            (Step::Accept, _) => {
+                self.grade();
+                if let Some(student) = self.assignment().accept_one() {
+                    self.update(&["--accept", name(student)]);
+                }
+            }
+            (Step::ChangeTest, _) => {
                 self.change_test();
-                (Vec::new(), true)
+                self.update(&[]);
             }
-            Step::InterruptBuild => {
-                self.interrupt_build(students[0], &students[1..]);
-                (Vec::new(), true)
+            (Step::Interrupt, Some(student)) => self.interrupt(student, &students[..3]),
+        }
+        self.grade();
+    }
+
+    fn upload(&mut self, students: &[u32]) {
+        for &student in students {
+            let upload = self.random_upload();
+            println!("  {student} uploads {upload:?}");
+            self.assignment().download.insert(student, upload);
+        }
+    }
+
+    fn random_upload(&mut self) -> Upload {
+        self.last_upload += 1;
+        let work = *self.random.pick(&[Work::Right, Work::Right, Work::Wrong, Work::Wrong, Work::Doubtful]);
+        Upload { number: self.last_upload, work }
+    }
+
+    fn pass_download_without(&mut self, student: u32) {
+        let upload = self.assignment().download.remove(&student).unwrap();
+        let emailed = self.assignment().overrides.remove(&student);
+
+        let command = self.command_with_submissions();
+        self.expect_refusal(command, &format!("_{student}"));
+
+        self.assignment().download.insert(student, upload);
+        self.assignment().overrides.extend(emailed.map(|emailed| (student, emailed)));
+    }
+
+    fn mark(&mut self, assistant: usize) {
+        for student in Vec::from_iter(self.assignment().download.keys().copied()) {
+            if student as usize % 2 == assistant {
+                let points = *self.random.pick(&[0, 1, MANUAL_POINTS]);
+                self.assignment().sheets[assistant].insert(student, points);
             }
-            Step::Interrupt => {
-                self.interrupt(students[0].min(students[1]), students[0].max(students[1]));
-                // The run may or may not have exported the new score. Only a newer roster would treat these differently.
-                let same_roster = vec!["--roster".to_owned(), self.class.path("export.csv")];
-                let output = fixture::output_of(&mut self.command(same_roster, false));
-                return self.check_and_import(&output, true);
-            }
+        }
+
+        if !self.assignment().sheets[1 - assistant].is_empty() {
+            let sheet = self.write_sheet(assistant);
+            let command = fixture::command(
+                self.class.course.root(),
+                &["grade", "--manual", &sheet, "--out", &self.path("results")],
+            );
+            self.expect_refusal(command, "lack these numbers");
+        }
+    }
+
+    fn change_test(&mut self) {
+        let was_relaxed = self.assignment().is_test_relaxed;
+        let (from, to) = if was_relaxed { ("got <= 1", "got == 0") } else { ("got == 0", "got <= 1") };
+        self.class.course.replace("01-counter/tests/part_b_undo.rs", from, to);
+        for assignment in &mut self.assignments {
+            assignment.is_test_relaxed = !was_relaxed;
+        }
+    }
+
+    /// Kills a run in which the `uploaders` have new work, once it has graded all who come before `endless`.
+    fn interrupt(&mut self, endless: u32, uploaders: &[u32]) {
+        self.upload(uploaders);
+        let upload = Upload { work: Work::Endless, ..self.random_upload() };
+        self.assignment().overrides.insert(endless, upload);
+        let waiting = self.assignment().begin_run();
+        let graded = Vec::from_iter(waiting.iter().take_while(|student| **student != endless));
+        let words = match graded.len() {
+            0 => "Building the starter".to_owned(),
+            count => format!("({count} of {})", waiting.len()),
         };
 
-        let has_roster = needs_roster || *self.random.pick(&[true, false]);
-        let output = fixture::output_of(&mut self.command(flags, has_roster));
-        self.check_and_import(&output, has_roster);
-    }
+        self.write_roster();
+        let mut command = self.command_with_submissions();
+        let mut run = command.arg("--jobs=1").stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(run.stderr.take().unwrap()).lines();
+        let has_printed = lines.any(|line| line.unwrap().contains(&words));
+        run.kill().unwrap();
+        run.wait().unwrap();
+        assert!(has_printed, "the run has ended by itself");
+        self.class.await_locks_of_killed_run(&self.path("results"));
 
-    /// Writes a download with random work of `students`, and returns its path.
-    fn download(&mut self, students: &[u32]) -> String {
-        let _ = fs::remove_dir_all(self.class.path("class"));
-        for &student in students {
-            let work = *self.random.pick(&[Work::Right, Work::Wrong, Work::Doubtful]);
-            self.upload(student, work);
+        for &student in graded {
+            self.assignment().grade(student);
         }
-        self.class.path("class")
+        // The run may or may not have exported the new scores. Only a newer roster would treat these differently.
+        let output = fixture::output_of(&mut self.command());
+        self.check_and_import(&output);
+        self.assignment().overrides.remove(&endless);
     }
 
-    fn upload(&mut self, student: u32, work: Work) {
-        println!("  {student} uploads {work:?}");
-        let code = match work {
+    /// Repeats the assignment's command with a new roster.
+    fn grade(&mut self) {
+        for student in self.assignment().begin_run() {
+            self.assignment().grade(student);
+        }
+        self.write_roster();
+        let output = fixture::output_of(&mut self.command_with_submissions());
+        self.check_and_import(&output);
+    }
+
+    /// Repeats the command with a new roster and these `flags`, but without the submissions.
+    fn update(&mut self, flags: &[&str]) {
+        self.write_roster();
+        let output = fixture::output_of(self.command().args(flags));
+        self.check_and_import(&output);
+    }
+
+    #[track_caller]
+    fn expect_refusal(&self, mut command: Command, words: &str) {
+        let before = results_without_times(Path::new(&self.path("results")));
+        fixture::output_of(&mut command).expect_usage_error(&[words]);
+        assert_eq!(results_without_times(Path::new(&self.path("results"))), before);
+    }
+
+    /// Writes the download, and returns the assignment's command.
+    fn command_with_submissions(&self) -> Command {
+        let _ = fs::remove_dir_all(self.path("download"));
+        for (&student, upload) in &self.assignments[self.week].download {
+            let prefix = format!("download/{}_{student}", name(student));
+            let id = 2 * upload.number;
+            self.write_upload(
+                upload,
+                &format!("{prefix}_{id}_counter.rs"),
+                &format!("{prefix}_{}_scratch.rs", id + 1),
+            );
+        }
+
+        let mut command = self.command();
+        command.arg(self.path("download"));
+        command
+    }
+
+    /// Writes the overrides and the sheets, and returns the assignment's command without the submissions.
+    fn command(&self) -> Command {
+        let assignment = &self.assignments[self.week];
+        let _ = fs::remove_dir_all(self.path("results/override"));
+        for (&student, upload) in &assignment.overrides {
+            let dir = format!("results/override/{}", name(student));
+            self.write_upload(upload, &format!("{dir}/counter.rs"), &format!("{dir}/scratch.rs"));
+        }
+
+        let mut command =
+            fixture::command(self.class.course.root(), &["grade", "--limit=600", "--total=600"]);
+        command.args(["--lab", &format!("01:{0}-{0}", assignment.part), "--assignment", assignment.title]);
+        command.args(["--roster", &self.path("export.csv"), "--out", &self.path("results")]);
+        if assignment.has_manual_points() {
+            command.args(["--manual", &self.write_sheet(0), "--manual", &self.write_sheet(1)]);
+        }
+        command
+    }
+
+    fn write_upload(&self, upload: &Upload, file: &str, stray_file: &str) {
+        let code = match upload.work {
             Work::Right => self.class.course.read(FILE),
             Work::Doubtful => self.class.changed("self.steps += 1;", "self.steps += 3;"),
             Work::Wrong => self.class.changed("self.steps += 1;", "self.steps += 2;"),
             Work::Endless => self.class.solution_with_body("loop { std::thread::park(); }"),
         };
-        let prefix = format!("{}_{student}", name(student));
-        self.attachment_id += 2;
-        self.class.submit(&format!("{prefix}_{}_counter.rs", self.attachment_id - 1), &code);
-        if work == Work::Doubtful {
-            self.class.submit(&format!("{prefix}_{}_scratch.rs", self.attachment_id), "fn unused() {}");
+        self.write(file, &format!("{code}\n// Upload {}\n", upload.number));
+        if upload.work == Work::Doubtful {
+            self.write(stray_file, "fn unused() {}");
         }
-        self.assignment().submit(student, work);
     }
 
-    /// Enters random points for all students.
-    fn enter_manual_points(&mut self) {
+    /// Writes an assistant's copy of the sheet, which has a row for every student. Returns its path.
+    fn write_sheet(&self, assistant: usize) -> String {
+        let sheet = &self.assignments[self.week].sheets[assistant];
         let mut text = format!("id,design/{MANUAL_POINTS}\n");
-        for student in self.students.clone() {
-            let points = *self.random.pick(&[0, 1, MANUAL_POINTS]);
-            self.assignment().manual.insert(student, points);
-            text.push_str(&format!("{student},{points}\n"));
+        for student in &self.students {
+            text.push_str(&format!(
+                "{student},{}\n",
+                sheet.get(student).map(u32::to_string).unwrap_or_default()
+            ));
         }
-
-        let flags = vec!["--manual".to_owned(), self.write("manual.csv", &text)];
-        let output = fixture::output_of(&mut self.command(flags, true));
-        self.check_and_import(&output, true);
+        self.write(&format!("sheet-{assistant}.csv"), &text)
     }
 
-    fn change_test(&mut self) {
-        let is_relaxed = &mut self.assignments[1].is_test_relaxed;
-        let (from, to) = if *is_relaxed { ("got <= 1", "got == 0") } else { ("got == 0", "got <= 1") };
-        self.class.course.replace("01-counter/tests/part_b_undo.rs", from, to);
-        *is_relaxed = !*is_relaxed;
-        for assignment in &mut self.assignments {
-            assignment.course_version += 1;
-        }
-    }
-
-    /// Kills a run once it has graded the student `first`, and before it has graded `second`.
-    fn interrupt(&mut self, first: u32, second: u32) {
-        let download = self.download(&[first]);
-        self.upload(second, Work::Endless);
-        self.grade_until(download, "(1 of 2)");
-    }
-
-    /// Kills a run while it builds the starter. Its download has new work of `changed`, and the old work of `others`.
-    fn interrupt_build(&mut self, changed: u32, others: &[u32]) {
-        let download = self.download(&[]);
-        self.upload(changed, Work::Endless);
-        for &student in others {
-            if let Some(work) = self.assignment().reusable_work(student) {
-                self.upload(student, work);
-            }
-        }
-        let marks = self.class.path(&format!("results/students/{}_{changed}/marks.json", name(changed)));
-        let earlier = if self.is_at_top(self.week) { fs::read(&marks).ok() } else { None };
-
-        self.grade_until(download, "Building the starter");
-
-        assert!(earlier.is_none() || fs::read(&marks).ok() == earlier, "{marks} has changed");
-        assert!(!self.class.result("canvas.csv").contains(&format!(",{changed},")));
-    }
-
-    /// Grades `download`, and kills the run once it has printed the `words`.
-    fn grade_until(&mut self, download: String, words: &str) {
-        let mut command = self.command(vec![download, "--jobs=1".to_owned()], true);
-        let mut run = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-
-        let mut lines = BufReader::new(run.stderr.take().unwrap()).lines();
-        let has_printed = lines.any(|line| line.unwrap().contains(words));
-        run.kill().unwrap();
-        run.wait().unwrap();
-        assert!(has_printed, "the run has ended by itself");
-        self.class.await_locks_of_killed_run();
-    }
-
-    fn command(&mut self, flags: Vec<String>, has_roster: bool) -> std::process::Command {
-        let arguments = ["grade", "--limit=600", "--total=600", "--out", &self.class.path("results")];
-        let mut command = fixture::command(self.class.course.root(), &arguments);
-        command.args(flags);
-
-        // Either flag is enough to find an assignment's earlier results.
-        let is_new = !fs::exists(self.set_aside_dir(self.week)).unwrap() && !self.is_at_top(self.week);
-        let prefers_lab = *self.random.pick(&[true, false]);
-        if is_new || prefers_lab {
-            command.args(["--lab", &self.assignment().selection()]);
-        }
-        if is_new || !prefers_lab {
-            command.args(["--assignment", &self.assignment().title()]);
-        }
-        if has_roster {
-            command.args(["--roster", &self.roster()]);
-        }
-        command
-    }
-
-    /// Writes Canvas's grade export, and returns its path.
-    fn roster(&mut self) -> String {
+    /// Writes Canvas's grade export.
+    fn write_roster(&self) {
         let headings = self.assignments.each_ref().map(Assignment::heading).join(",");
         let mut text =
             format!("Student,ID,Section,{headings}\nPoints Possible,,,{CANVAS_POINTS},{CANVAS_POINTS}\n");
@@ -276,18 +326,23 @@ impl Term {
                 .map(|week| week.canvas.get(student).map(u32::to_string).unwrap_or_default());
             text.push_str(&format!("{},{student},S,{}\n", name(*student), grades.join(",")));
         }
-        self.assignment().roster = self.assignment().canvas.clone();
-        self.write("export.csv", &text)
+        self.write("export.csv", &text);
     }
 
     fn write(&self, file: &str, text: &str) -> String {
-        fs::write(self.class.path(file), text).unwrap();
-        self.class.path(file)
+        self.class.save(&format!("week-{}/{file}", self.week), text);
+        self.path(file)
     }
 
-    fn check_and_import(&mut self, output: &CommandOutput, has_roster: bool) {
+    /// Returns the path of one of this week's files.
+    fn path(&self, file: &str) -> String {
+        self.class.path(&format!("week-{}/{file}", self.week))
+    }
+
+    fn check_and_import(&mut self, output: &CommandOutput) {
         output.expect(if output.stderr.contains("error: ") { 3 } else { 0 }, &[]);
-        let file = self.class.result("canvas.csv");
+        let [file, grades, page] = ["canvas.csv", "grades.csv", "class.html"]
+            .map(|file| fs::read_to_string(self.path(&format!("results/{file}"))).unwrap());
         let assignment = &mut self.assignments[self.week];
         assert!(file.contains(&assignment.heading()), "{file}");
 
@@ -296,41 +351,24 @@ impl Term {
             let exported: Option<u32> = row.map(|(_, grade)| grade.parse().unwrap());
             let before = assignment.canvas.get(&student).copied();
             let expected = assignment.expected(student);
-            let context = format!("{student} had {before:?}, expected {expected:?}\n{file}{}", output.stderr);
 
             let is_right = match expected {
                 Expected::Grade(grade) => {
                     let is_lowered = Some(grade) < before;
-                    exported == Some(grade) && (!is_lowered || is_named(output, student, "lowers the grade"))
+                    exported == Some(grade)
+                        && (!is_lowered || is_named(&output.stderr, student, "lowers the grade"))
                 }
-                Expected::Absent(grade) if exported.is_some() => {
-                    exported == Some(grade) && exported >= before
+                Expected::LeftOut(reason) => {
+                    exported.is_none() && is_named(&grades, student, reason) && is_named(&page, student, ": ")
                 }
-                // A saved roster lacks the students who have joined since.
-                Expected::Absent(_) => {
-                    !has_roster || is_named(output, student, "left out of canvas.csv, because")
-                }
-                Expected::LeftOut(reason) => exported.is_none() && is_named(output, student, reason),
             };
-            assert!(is_right, "{context}");
-            if let Some(grade) = exported {
-                assignment.canvas.insert(student, grade);
-            }
+            assert!(
+                is_right,
+                "{student} had {before:?}, expected {expected:?}\n{file}{grades}{}",
+                output.stderr
+            );
+            assignment.canvas.extend(exported.map(|grade| (student, grade)));
         }
-    }
-
-    fn set_aside_dir(&self, week: usize) -> String {
-        self.class.path(&format!("results/replaced/{}", self.assignments[week].selection().replace(':', "-")))
-    }
-
-    fn is_at_top(&self, week: usize) -> bool {
-        let file = fs::read_to_string(self.class.path("results/canvas.csv")).unwrap_or_default();
-        file.contains(&self.assignments[week].heading())
-    }
-
-    fn files_of(&self, week: usize) -> BTreeMap<PathBuf, Vec<u8>> {
-        let dir = if self.is_at_top(week) { self.class.path("results") } else { self.set_aside_dir(week) };
-        files_in(Path::new(&dir))
     }
 }
 
@@ -338,24 +376,7 @@ fn name(student: u32) -> &'static str {
     NAMES[(student - FIRST_ID) as usize]
 }
 
-/// Whether a warning or an error has the `words` and names the student.
-fn is_named(output: &CommandOutput, student: u32, words: &str) -> bool {
-    output.stderr.lines().any(|line| line.contains(words) && line.contains(&format!("_{student}")))
-}
-
-/// Reads the files in `dir`, without the results of other assignments and the temporary files of an interrupted run.
-fn files_in(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let mut files = BTreeMap::new();
-    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
-        let name = PathBuf::from(entry.file_name());
-        if name == Path::new("replaced") || name.extension().is_some_and(|extension| extension == "tmp") {
-            continue;
-        }
-        if entry.path().is_dir() {
-            files.extend(files_in(&entry.path()).into_iter().map(|(path, bytes)| (name.join(path), bytes)));
-        } else {
-            files.insert(name, fs::read(entry.path()).unwrap());
-        }
-    }
-    files
+/// Whether a line of `text` has the `words` and names the student.
+fn is_named(text: &str, student: u32, words: &str) -> bool {
+    text.lines().any(|line| line.contains(words) && line.contains(&format!("_{student}")))
 }

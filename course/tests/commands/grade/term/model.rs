@@ -1,4 +1,4 @@
-//! A model of one assignment's grades, without files, caches or a history.
+//! A model of one assignment's grades. Apart from the check of a changed upload, they follow from the files alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,20 +26,38 @@ pub enum Work {
     Endless,
 }
 
-struct Submission {
-    work: Work,
-    was_test_relaxed: bool,
-    course_version: u32,
-    is_accepted: bool,
+/// An upload or an override. No two have the same number, or the same code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Upload {
+    pub number: u32,
+    pub work: Work,
 }
 
-/// What `canvas.csv` must have for one student.
+/// A student's last result.
+struct Graded {
+    upload: Upload,
+    was_test_relaxed: bool,
+    points: u32,
+    is_doubtful: bool,
+    /// The upload in the download when the result was made.
+    downloaded: Upload,
+    /// The last upload in the download that has passed the check, or was accepted.
+    last_seen: Upload,
+    /// The points of the last earlier result that was not held back.
+    released_points: Option<u32>,
+}
+
+impl Graded {
+    fn is_held_back(&self) -> bool {
+        self.is_doubtful || self.downloaded != self.last_seen
+    }
+}
+
+/// What the files of the class must have for one student.
 #[derive(Debug)]
 pub enum Expected {
     Grade(u32),
-    /// The student has submitted nothing, and either gets this grade or is left out.
-    Absent(u32),
-    /// The student is left out, with a message that has these words.
+    /// The student is left out, with a remark that has these words.
     LeftOut(&'static str),
 }
 
@@ -47,19 +65,19 @@ pub enum Expected {
 #[derive(Default)]
 pub struct Assignment {
     /// The letter of its only part.
-    part: char,
-    title: &'static str,
-    /// Whether the course has the relaxed version of its test now.
+    pub part: char,
+    pub title: &'static str,
+    /// Whether the course has the relaxed version of Part B's test now.
     pub is_test_relaxed: bool,
-    /// The number of changes to the tests of any part.
-    pub course_version: u32,
-    pub manual: BTreeMap<u32, u32>,
+    pub download: BTreeMap<u32, Upload>,
+    /// Only a student who is in the download gets one.
+    pub overrides: BTreeMap<u32, Upload>,
+    /// The points in the sheet of each of the two assistants.
+    pub sheets: [BTreeMap<u32, u32>; 2],
     /// The grades that Canvas has now.
     pub canvas: BTreeMap<u32, u32>,
-    /// The grades on the last roster that was passed to `grade`.
-    pub roster: BTreeMap<u32, u32>,
-    submissions: BTreeMap<u32, Submission>,
-    /// The students whose latest upload has not been graded. Their earlier submission is kept, but does not count.
+    results: BTreeMap<u32, Graded>,
+    /// The students whose upload has not been graded. Their earlier result is kept, but does not count.
     waiting: BTreeSet<u32>,
 }
 
@@ -68,91 +86,108 @@ impl Assignment {
         Assignment { part, title, ..Assignment::default() }
     }
 
-    pub fn selection(&self) -> String {
-        format!("01:{0}-{0}", self.part)
-    }
-
-    pub fn title(&self) -> String {
-        self.title.to_owned()
-    }
-
     /// Returns the heading of its column in Canvas, which ends in its ID.
     pub fn heading(&self) -> String {
         format!("{} ({})", self.title, u32::from(self.part))
     }
 
-    pub fn has_results(&self) -> bool {
-        !self.submissions.is_empty()
+    pub fn has_manual_points(&self) -> bool {
+        self.sheets.iter().any(|sheet| !sheet.is_empty())
     }
 
-    pub fn submit(&mut self, student: u32, work: Work) {
-        if work == Work::Endless {
-            self.waiting.insert(student);
-            return;
-        }
-        self.waiting.remove(&student);
-        let earlier = self.submissions.get(&student);
-        let is_accepted = earlier.is_some_and(|earlier| earlier.work == work && earlier.is_accepted);
-        self.submissions.insert(
-            student,
-            Submission {
-                work,
-                was_test_relaxed: self.is_test_relaxed,
-                course_version: self.course_version,
-                is_accepted,
-            },
-        );
-    }
-
-    /// Returns the work of `student` if it has a result that a new run can reuse.
-    pub fn reusable_work(&self, student: u32) -> Option<Work> {
-        let submission = self.submissions.get(&student)?;
-        let is_current = submission.course_version == self.course_version && !self.waiting.contains(&student);
-        if is_current { Some(submission.work) } else { None }
-    }
-
-    /// Accepts a doubtful upload, and returns its student.
-    pub fn accept_one(&mut self) -> Option<u32> {
-        for (student, submission) in &mut self.submissions {
-            if submission.work == Work::Doubtful && !submission.is_accepted && !self.waiting.contains(student)
-            {
-                submission.is_accepted = true;
-                return Some(*student);
+    /// Begins a run with the submissions. Returns the students whose tests have to run, in their order.
+    pub fn begin_run(&mut self) -> Vec<u32> {
+        self.waiting.clear();
+        for student in Vec::from_iter(self.download.keys().copied()) {
+            let is_cached = self.results.get(&student).is_some_and(|result| {
+                result.upload == self.upload_of(student) && result.was_test_relaxed == self.is_test_relaxed
+            });
+            if is_cached {
+                self.grade(student);
+            } else {
+                self.waiting.insert(student);
             }
         }
-        None
+        self.waiting.iter().copied().collect()
+    }
+
+    pub fn grade(&mut self, student: u32) {
+        let upload = self.upload_of(student);
+        let downloaded = self.download[&student];
+        let mut result = Graded {
+            upload,
+            was_test_relaxed: self.is_test_relaxed,
+            points: self.test_points(upload.work),
+            is_doubtful: upload.work == Work::Doubtful,
+            downloaded,
+            last_seen: downloaded,
+            released_points: None,
+        };
+
+        if let Some(earlier) = self.results.get(&student) {
+            result.released_points =
+                if earlier.is_held_back() { earlier.released_points } else { Some(earlier.points) };
+            if Some(result.points) < result.released_points || self.overrides.contains_key(&student) {
+                result.last_seen = earlier.last_seen;
+            }
+            if earlier.upload == upload {
+                result.is_doubtful = earlier.is_doubtful;
+            }
+        }
+        self.results.insert(student, result);
+        self.waiting.remove(&student);
+    }
+
+    /// Accepts a result that is held back, and returns its student.
+    pub fn accept_one(&mut self) -> Option<u32> {
+        let (student, result) = self.results.iter_mut().find(|(_, result)| result.is_held_back())?;
+        result.is_doubtful = false;
+        result.last_seen = result.downloaded;
+        Some(*student)
     }
 
     pub fn expected(&self, student: u32) -> Expected {
+        let is_entered = self.canvas.get(&student) == Some(&ENTERED_GRADE);
         if self.waiting.contains(&student) {
-            return Expected::LeftOut("error: not graded");
+            return Expected::LeftOut("not graded");
         }
-        let Some(submission) = self.submissions.get(&student) else {
-            return Expected::Absent(self.scaled(student, 0));
+        let Some(result) = self.results.get(&student) else {
+            return if is_entered {
+                Expected::LeftOut("the roster shows a grade")
+            } else {
+                Expected::Grade(0)
+            };
         };
-        match submission.work {
-            _ if submission.was_test_relaxed != self.is_test_relaxed => Expected::LeftOut("error: outdated"),
-            Work::Doubtful if !submission.is_accepted => Expected::LeftOut("is held back"),
-            _ if !self.manual.is_empty() && !self.manual.contains_key(&student) => {
-                Expected::LeftOut("has no row")
-            }
-            _ if self.roster.get(&student) == Some(&ENTERED_GRADE) => {
-                Expected::LeftOut("may have been entered")
-            }
-            work => Expected::Grade(self.scaled(student, self.test_points(work))),
+
+        let was_override = result.upload != result.downloaded;
+        let graded_override = if was_override { Some(&result.upload) } else { None };
+        let manual = self.sheets.iter().find_map(|sheet| sheet.get(&student));
+        if self.overrides.get(&student) != graded_override {
+            Expected::LeftOut("override was added, changed or deleted")
+        } else if self.part == 'b' && result.was_test_relaxed != self.is_test_relaxed {
+            Expected::LeftOut("outdated")
+        } else if result.is_held_back() {
+            Expected::LeftOut("held back")
+        } else if self.has_manual_points() && manual.is_none() {
+            Expected::LeftOut("not marked yet")
+        } else if is_entered {
+            Expected::LeftOut("may have been entered")
+        } else {
+            let possible = if self.has_manual_points() { TEST_POINTS + MANUAL_POINTS } else { TEST_POINTS };
+            Expected::Grade((result.points + manual.unwrap_or(&0)) * CANVAS_POINTS / possible)
         }
+    }
+
+    fn upload_of(&self, student: u32) -> Upload {
+        *self.overrides.get(&student).unwrap_or(&self.download[&student])
     }
 
     fn test_points(&self, work: Work) -> u32 {
         match self.part {
-            _ if work == Work::Right || (work == Work::Wrong && self.is_test_relaxed) => TEST_POINTS,
+            _ if work == Work::Right => TEST_POINTS,
+            'b' if work == Work::Wrong && self.is_test_relaxed => TEST_POINTS,
             'a' => 1,
             _ => 0,
         }
-    }
-
-    fn scaled(&self, student: u32, test_points: u32) -> u32 {
-        let possible = if self.manual.is_empty() { TEST_POINTS } else { TEST_POINTS + MANUAL_POINTS };
-        (test_points + self.manual.get(&student).unwrap_or(&0)) * CANVAS_POINTS / possible
     }
 }

@@ -65,9 +65,11 @@ fn an_entered_grade_is_replaced_only_on_request_and_an_excuse_never() {
         let roster = canvas_export(&[grade]);
         let warnings = results.run(&[(ADA, 3)], with_roster(&roster)).unwrap();
         assert_eq!(results.canvas_scores(), [""; 0], "{grade}");
-        assert!(warnings[0].starts_with("left out of canvas.csv"), "{warnings:?}");
+        assert!(warnings[0].starts_with("not exported"), "{warnings:?}");
 
-        results.run(&[], Flags { overwrite: true, ..with_roster(&roster) }).unwrap();
+        let warnings = results.run(&[], Flags { overwrite: true, ..with_roster(&roster) }).unwrap();
+        let named = format!("--overwrite replaces the grade {grade} of ada_1001 with 6");
+        assert_eq!(warnings.contains(&named), after_overwrite == 1, "{warnings:?}");
         assert_eq!(results.canvas_scores().len(), after_overwrite, "{grade}");
     }
 }
@@ -99,7 +101,7 @@ fn moodle_keeps_entered_grades_and_submissions_that_were_not_downloaded() {
         let results = Results::new();
         let warnings = results.run(uploads, with_roster(&worksheet(grade, submitted))).unwrap();
         assert_eq!(results.moodle_rows(), [""; 0], "{grade} {submitted}");
-        assert!(warnings[0].starts_with("left out of moodle.csv"), "{warnings:?}");
+        assert!(warnings[0].starts_with("not exported"), "{warnings:?}");
     }
 }
 
@@ -116,11 +118,11 @@ fn moodle_gets_no_numbers_for_an_assignment_with_a_scale() {
 fn the_time_in_the_moodle_file_advances_only_with_the_score() {
     let results = Results::new();
     results.run(&[(MOODLE_ADA, 3)], with_roster(&worksheet("", "-"))).unwrap();
-    results.run(&[], Flags { manual: Some("id,comment\n11,Good\n"), ..Flags::default() }).unwrap();
+    results.run(&[], Flags { manual: &["id,comment\n11,Good\n"], ..Flags::default() }).unwrap();
     assert_eq!(results.moodle_rows(), [format!("Participant 11,Ada,a@example.org,6,12,{TIME},Good")]);
 
     // Moodle would skip a grade above the maximum, and one that is older than the last import.
-    results.run(&[], Flags { manual: Some("id,bonus,comment\n11,5,\n"), ..Flags::default() }).unwrap();
+    results.run(&[], Flags { manual: &["id,bonus,comment\n11,5,\n"], ..Flags::default() }).unwrap();
     let row = &results.moodle_rows()[0];
     assert!(row.contains(",12,12,") && !row.contains(TIME), "{row}");
 }
@@ -131,6 +133,34 @@ fn a_moodle_row_without_an_address_never_follows_one_with_an_address() {
     let uploads = [(MOODLE_ADA, 3), ("Zoe_12_assignsubmission_file", 6)];
     results.run(&uploads, with_roster(&worksheet("", "-"))).unwrap();
     assert!(results.moodle_rows()[0].starts_with("Participant 12,Zoe,,"));
+}
+
+#[test]
+fn every_student_who_is_left_out_has_a_reason() {
+    let results = Results::new();
+    let uploads: Vec<String> = (1001..1008).map(|id| format!("ada_{id}_5{id}_a.zip")).collect();
+    let points: Vec<(&str, u32)> = uploads.iter().map(|file| (file.as_str(), 6)).collect();
+
+    let warnings = results.run(&points, with_roster(&canvas_export(&["0.00"; 7]))).unwrap();
+
+    assert_eq!(warnings[0].matches("ada_100").count(), 7, "{warnings:?}");
+    for file in ["grades.csv", "table.txt"] {
+        assert_eq!(results.read(file).matches("not exported").count(), 7, "{file}");
+    }
+}
+
+#[test]
+fn file_for_import_needs_the_roster_and_leaves_its_scores_in_the_history() {
+    let results = Results::new();
+    // A release without a history wrote this file without a roster.
+    files::write(&results.path("canvas.csv"), "Student,ID,Section,X\nPoints Possible,,,6\nada,1001,,3\n")
+        .unwrap();
+
+    let warnings = results.all_warnings(&[(ADA, 4)], Flags::default()).unwrap();
+
+    assert!(!results.path("canvas.csv").exists() && warnings[0].contains("--roster"), "{warnings:?}");
+    results.run(&[], with_roster(&canvas_export(&["3.00"]))).unwrap();
+    assert_eq!(results.canvas_scores(), ["1001=8"]);
 }
 
 const TEAM: &str = "team1_1001_5_a.zip";
@@ -169,7 +199,7 @@ fn manual_points_without_a_new_worksheet_get_a_warning() {
     let warnings = results.all_warnings(&[(MOODLE_ADA, 3)], with_roster(&worksheet("", "-"))).unwrap();
     assert_eq!(warnings, [""; 0]);
 
-    let manual = Some("id,bonus\n11,1\n");
+    let manual = &["id,bonus\n11,1\n"];
     let warnings = results.all_warnings(&[], Flags { manual, ..Flags::default() }).unwrap();
     assert!(warnings[0].starts_with("moodle.csv replaces any grade"), "{warnings:?}");
 

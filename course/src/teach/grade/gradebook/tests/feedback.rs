@@ -20,10 +20,10 @@ impl Results {
     /// Writes the archives from the stored results. Returns the warnings, and what is printed about the archives.
     fn return_reports(&self) -> (String, String) {
         let out = self.folder.path();
-        let mut book = Gradebook::open(out, &self.selection, Vec::new(), None, None).unwrap();
-        book.load_manual_points(None).unwrap();
+        let mut book = Gradebook::open(out, &self.selection, &[], None, None).unwrap();
+        book.load_manual_points(&[]).unwrap();
         let rows = book.rows();
-        crate::teach::grade::class_files::class(out, &book, &rows).unwrap();
+        class_files::class(out, &book, &rows).unwrap();
         let feedback = book.feedback(&rows);
         let advice = results::reports_archive::write(out, &self.selection, &feedback.reports).unwrap();
         (warnings::about_feedback(&feedback).join("\n"), advice)
@@ -44,13 +44,6 @@ impl Results {
         }
         String::from_utf8(bytes).unwrap()
     }
-
-    fn edit_marks(&self, student: &str, change: impl FnOnce(&mut Value)) {
-        let path = results::student_dir(self.folder.path(), student).join("marks.json");
-        let mut marks: Value = files::read_json(&path).unwrap();
-        change(&mut marks);
-        files::write(&path, marks.to_string()).unwrap();
-    }
 }
 
 const FOR_CANVAS: &str = "canvas-reports.zip";
@@ -65,7 +58,6 @@ fn canvas_finds_the_student_and_the_file_in_the_first_two_numbers() {
         ("7_1003_53_link.rs", 3),
         ("LATE_anon_Ab3xZ_54_code.ZIP", 4),
         ("cy_1005_text.html", 0),
-        ("by-mail", 5),
     ];
     results.grade(&uploads, None, None).unwrap();
 
@@ -78,7 +70,7 @@ fn canvas_finds_the_student_and_the_file_in_the_first_two_numbers() {
         "team_1002_52_report.tar.gz",
     ];
     assert_eq!(results.names(FOR_CANVAS), names);
-    assert!(warnings.ends_with("2 rows, such as by-mail, cy_1005"), "{warnings}");
+    assert!(warnings.ends_with(": cy_1005"), "{warnings}");
     assert!(advice.contains("has 4 reports") && !advice.contains("deadline"), "{advice}");
     assert!(!results.folder.path().join(FOR_MOODLE).exists());
 
@@ -111,8 +103,9 @@ fn moodle_finds_the_participant_after_the_first_underscore() {
     let results = Results::new();
     let roster = MOODLE.replace(",Group,", ",Cohort,");
     let manual = "student,comment\n11,Well done\nCy Do,Please come to see me\n";
-    let flags = Flags { roster: Some(&roster), manual: Some(manual), ..Flags::default() };
-    results.run(&[("Anna_2_Lee_11_assignsubmission_file", 6), ("Ben Bo", 2)], flags).unwrap();
+    let flags = Flags { roster: Some(&roster), manual: &[manual], ..Flags::default() };
+    results.add_override("Ben Bo.zip");
+    results.run(&[("Anna_2_Lee_11_assignsubmission_file", 6)], flags).unwrap();
 
     assert_eq!(results.return_reports().0, "");
 
@@ -128,7 +121,7 @@ fn group_gets_one_report_without_what_concerns_only_one_member() {
     let results = Results::new();
     let name = "Red 1_13_assignsubmission_file_/report.html";
     let run = |manual| {
-        let flags = Flags { roster: Some(MOODLE), manual: Some(manual), ..Flags::default() };
+        let flags = Flags { roster: Some(MOODLE), manual: &[manual], ..Flags::default() };
         results.run(&[("Red 1_13_assignsubmission_file", 4)], flags).unwrap();
         results.return_reports().0
     };

@@ -1,7 +1,6 @@
 //! Tests how the downloads of Classroom 50 and Gradescope are matched with a roster.
 
 use super::*;
-use crate::teach::grade::download::identify::KnownClass;
 use crate::teach::grade::download::uploads;
 
 /// Zips a download with a Rust file in each of `dirs`, and gives the first of them 1 point, the second 2, and so on.
@@ -19,11 +18,11 @@ fn matched(download: &str, index: (&str, &str), dirs: &[&str], roster: &str) -> 
 
     for upload in uploads::all(&zip, &KnownClass::default()).unwrap().uploads {
         let position = dirs.iter().position(|dir| upload.files[0].name == *dir).unwrap();
-        let score = results.score(&upload, position as u32 + 1);
+        let score = SubmissionScore { upload_check: None, ..results.score(&upload, position as u32 + 1) };
         results::student(&results::student_dir(out, &upload.student), &results.selection, &score).unwrap();
     }
     let roster = crate::teach::grade::platform::roster::parse::roster(roster).unwrap();
-    let book = Gradebook::open(out, &results.selection, Vec::new(), Some(roster), None).unwrap();
+    let book = Gradebook::open(out, &results.selection, &[], Some(roster), None).unwrap();
 
     let mut rows = Vec::new();
     for row in book.rows().into_iter().filter(|row| !row.tests.is_empty()) {

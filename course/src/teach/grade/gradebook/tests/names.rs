@@ -19,7 +19,7 @@ fn upload_roster_and_manual_points_match_in_any_form() {
             let flags = Flags {
                 roster: Some(&roster),
                 assignment: Some("Paxos"),
-                manual: Some(&manual),
+                manual: &[&manual],
                 overwrite: false,
             };
 
@@ -38,9 +38,7 @@ fn upload_roster_and_manual_points_match_in_any_form() {
 fn stored_result_and_manual_points_follow_an_upload_in_another_form() {
     let [composed, decomposed, ..] = normal_forms("Zoë");
     let results = Results::new();
-    results
-        .run(&[(&decomposed, 2)], Flags { manual: Some("name,late\nZoë,-1\n"), ..Flags::default() })
-        .unwrap();
+    results.run(&[(&decomposed, 2)], Flags { manual: &["name,late\nZoë,-1\n"], ..Flags::default() }).unwrap();
     // An earlier release saved the key as the upload spelled it.
     let saved = results.read(saved::MANUAL_POINTS).replace(&composed, &decomposed);
     fs::write(results.folder.path().join(saved::MANUAL_POINTS), saved).unwrap();

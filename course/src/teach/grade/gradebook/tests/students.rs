@@ -101,15 +101,6 @@ fn saved_roster_without_the_maximum_exports_nothing() {
 }
 
 #[test]
-fn misspelled_name_is_refused() {
-    let results = Results::new();
-
-    let error = results.grade(&[("leeanna_1001_5_a.zip", 6), ("bob", 6)], Some(CANVAS), Some("Paxos"));
-
-    assert!(error.unwrap_err().to_string().contains("bob does not match"));
-}
-
-#[test]
 fn unmatched_result_keeps_absent_students_from_getting_zero() {
     let results = Results::new();
     results.grade(&[("alee", 6), ("bob", 6)], None, None).unwrap();

@@ -38,6 +38,8 @@ impl Index {
             for alias in &member.aliases {
                 index.by_alias.add(alias, position);
             }
+            // The table shows a student without an upload under this name.
+            index.by_alias.add(&simplified(&member.account.label()), position);
             if !member.group.is_empty() {
                 index.by_group.add(&simplified(&member.group), position);
             }

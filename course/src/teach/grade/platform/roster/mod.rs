@@ -84,7 +84,11 @@ impl Member {
     /// Returns the [`simplified`] names that refer to this student or to the student's group.
     pub fn known_names(&self) -> Vec<String> {
         let mut names = self.aliases.clone();
-        names.extend([simplified(&self.identifier), simplified(&self.group)]);
+        names.extend([
+            simplified(&self.account.label()),
+            simplified(&self.identifier),
+            simplified(&self.group),
+        ]);
         names
     }
 }

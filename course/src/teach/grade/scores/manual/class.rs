@@ -1,7 +1,7 @@
-//! Finds the students that a row of manual points names.
+//! Finds the students that a row of manual points, or `--accept`, names.
 
 use crate::spreadsheet;
-use crate::teach::grade::platform::account::normalized;
+use crate::teach::grade::platform::account::{StudentKey, normalized};
 use crate::teach::grade::platform::roster::{Roster, simplified};
 use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::{Result, bail, ensure};
@@ -12,19 +12,26 @@ type Positions = BTreeMap<String, BTreeSet<usize>>;
 
 /// The rows of a class, by everything that can identify them.
 pub struct Class<'a> {
-    rows: &'a [SubmissionScore],
+    /// One row per student.
+    pub rows: &'a [SubmissionScore],
     roster: Option<&'a Roster>,
     by_student: Positions,
+    /// The members of each group, by the name of its upload.
+    by_upload: Positions,
     by_id: Positions,
     /// The keys are the simplified names, logins and groups, in the results or on the roster.
     by_name: Positions,
 }
 
 impl<'a> Class<'a> {
+    /// Indexes the `rows`, which were joined with this `roster`.
     pub fn new(rows: &'a [SubmissionScore], roster: Option<&'a Roster>) -> Self {
-        let [mut by_student, mut by_id, mut by_name]: [Positions; 3] = Default::default();
+        let [mut by_student, mut by_upload, mut by_id, mut by_name]: [Positions; 4] = Default::default();
         for (position, row) in rows.iter().enumerate() {
             by_student.entry(normalized(&row.student)).or_default().insert(position);
+            if row.upload_name() != row.student {
+                by_upload.entry(normalized(row.upload_name())).or_default().insert(position);
+            }
 
             let mut names = vec![simplified(&row.student)];
             if let Some(account) = &row.account {
@@ -40,7 +47,22 @@ impl<'a> Class<'a> {
                 by_name.entry(name).or_default().insert(position);
             }
         }
-        Class { rows, roster, by_student, by_id, by_name }
+        Class { rows, roster, by_student, by_upload, by_id, by_name }
+    }
+
+    /// Returns each simplified name, login, ID and group, with the key of a row that has it.
+    pub fn names(&self) -> BTreeMap<String, StudentKey> {
+        let mut names = BTreeMap::new();
+        for (name, positions) in self.by_name.iter().chain(&self.by_id).chain(&self.by_upload) {
+            names.extend(positions.first().map(|position| (simplified(name), self.rows[*position].key())));
+        }
+        names
+    }
+
+    /// Whether `name` is that of a group or of its upload.
+    pub fn is_group(&self, name: &str) -> bool {
+        self.by_upload.contains_key(&normalized(name))
+            || self.roster.is_some_and(|roster| roster.is_group(name))
     }
 
     /// Returns the student, or all members of the group, that the cells `names` of one row identify.
@@ -61,8 +83,7 @@ impl<'a> Class<'a> {
         };
         ensure!(!found.is_empty(), "`{quoted}` are different students");
 
-        let is_group = self.roster.is_some_and(|roster| names.iter().any(|name| roster.is_group(name)));
-        if found.len() > 1 && !is_group {
+        if found.len() > 1 && !names.iter().any(|name| self.is_group(name)) {
             let students: Vec<&str> = found.iter().map(|row| &*row.student).collect();
             bail!("`{quoted}` matches several students; next: use one of {}", students.join(", "));
         }
@@ -74,11 +95,11 @@ impl<'a> Class<'a> {
         names.iter().flat_map(|name| self.named(name)).collect()
     }
 
-    /// Returns the rows that `name` may refer to. A row's own name is preferred over an ID, and that over the names,
+    /// Returns the rows that `name` may refer to. The name of a row or an upload is preferred over an ID, and that over the names,
     /// logins and groups of the students.
     fn named(&self, name: &str) -> BTreeSet<usize> {
         let name = &normalized(name);
-        if let Some(exact) = self.by_student.get(name) {
+        if let Some(exact) = self.by_student.get(name).or(self.by_upload.get(name)) {
             return exact.clone();
         }
         let simple = simplified(name);

@@ -1,34 +1,34 @@
-//! Parses a CSV file of manual points, whichever spreadsheet saved it.
+//! Parses a sheet: a CSV file of manual points, whichever spreadsheet saved it.
 //!
 //! ```text
 //! student,design/20,late,comment
 //! leeanna_1001,17.5,-5,The safety argument omits the second majority.
 //! ```
 
-use super::headings;
 use crate::teach::grade::platform::points::Points;
 use crate::teach::grade::platform::roster::parse::{self as roster, EMAIL_COLUMNS, ID_COLUMNS, NAME_COLUMNS};
 use crate::teach::grade::platform::roster::{read_text, simplified};
 use crate::teach::grade::scores::score::Item;
 use anyhow::{Context, Result, bail, ensure};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// The simplified headings of the columns that hold comments.
-const COMMENT_COLUMNS: [&str; 3] = ["comment", "comments", "feedback"];
+/// The lowercase headings of the columns that hold comments.
+pub const COMMENT_COLUMNS: [&str; 2] = ["comment", "feedback"];
 
-/// The simplified headings of columns whose text may or may not be meant for the student.
-const NOTE_COLUMNS: [&str; 5] = ["note", "notes", "reason", "remark", "remarks"];
+/// The column whose points leave the maximum unchanged.
+const BONUS: &str = "bonus";
 
-/// The simplified headings of columns that would be counted twice or wrongly if they were added to a score.
-const DERIVED_COLUMNS: [&str; 8] =
-    ["total", "totalmax", "sum", "max", "maximum", "possible", "section", "group"];
+/// The column of penalties, which are never positive.
+const LATE: &str = "late";
+
+/// The start of the heading of a column that is ignored.
+const PRIVATE: &str = "private";
 
 /// The contents of a file of manual points.
 pub struct Sheet {
     /// The columns of points.
     pub items: Vec<Item>,
-    /// Whether there is a column of comments.
-    pub has_comments: bool,
     /// The rows below the header.
     pub rows: Vec<Row>,
     /// The lines of comments that have the form of a row.
@@ -53,19 +53,27 @@ pub struct QuotedRow {
 pub struct Row {
     /// The 1-based line.
     pub line: u64,
-    /// The cells that identify the student. There is at least one.
+    /// The cells that identify the student. There is at least one, unless the row is empty.
     pub names: Vec<String>,
     /// The points for each of the sheet's items.
     pub points: Vec<Option<Points>>,
-    /// The comments that are not empty.
-    pub comments: Vec<String>,
+    /// The comments that are not empty, by their column.
+    pub comments: BTreeMap<&'static str, String>,
+}
+
+impl Row {
+    /// Whether the row has neither points nor a comment.
+    pub fn is_empty(&self) -> bool {
+        self.points.iter().all(Option::is_none) && self.comments.is_empty()
+    }
 }
 
 /// The meaning of a column.
 enum Column {
     Student,
-    Comment,
+    Comment(&'static str),
     Points(Item),
+    Private,
     /// The column has no heading, and so must be empty.
     Unnamed,
 }
@@ -81,18 +89,20 @@ impl Sheet {
             "no header was recognized; expected a column `student`, `id`, `name` or `email`, and columns such as `design/20`, `late` and `comment`",
         )?;
         let header = &table[0];
-        headings::ensure_not_from_grades(&header.cells)?;
         let columns: Vec<Column> = header.cells.iter().map(|cell| column(cell)).collect::<Result<_>>()?;
 
         let mut items: Vec<Item> = Vec::new();
+        let mut names = BTreeSet::new();
         for column in &columns {
-            let Column::Points(item) = column else { continue };
-            ensure!(
-                items.iter().all(|other| other.name != item.name),
-                "two columns are named `{}`",
-                item.name
-            );
-            items.push(item.clone());
+            let name = match column {
+                Column::Points(item) => {
+                    items.push(item.clone());
+                    item.name.as_str()
+                }
+                Column::Comment(heading) => heading,
+                Column::Student | Column::Private | Column::Unnamed => continue,
+            };
+            ensure!(names.insert(name.to_lowercase()), "two columns are named `{name}`");
         }
 
         let mut rows = Vec::new();
@@ -104,8 +114,7 @@ impl Sheet {
             rows.push(parsed);
         }
 
-        let has_comments = columns.iter().any(|column| matches!(column, Column::Comment));
-        Ok(Sheet { items, has_comments, rows, quoted_rows })
+        Ok(Sheet { items, rows, quoted_rows })
     }
 }
 
@@ -131,45 +140,44 @@ fn identifies_student(heading: &str) -> bool {
 }
 
 fn column(heading: &str) -> Result<Column> {
+    let lowercase = heading.to_lowercase();
     if heading.is_empty() {
         return Ok(Column::Unnamed);
+    }
+    if lowercase.starts_with(PRIVATE) {
+        return Ok(Column::Private);
     }
     if identifies_student(heading) {
         return Ok(Column::Student);
     }
-    if COMMENT_COLUMNS.contains(&&*simplified(heading)) {
-        return Ok(Column::Comment);
+    if let Some(known) = COMMENT_COLUMNS.into_iter().find(|known| *known == lowercase) {
+        return Ok(Column::Comment(known));
     }
-    ensure!(
-        !NOTE_COLUMNS.contains(&&*simplified(heading)),
-        "the column `{heading}` may be private, but all text in this file is shown to its student; next: name it `comment` to publish it, or delete it"
-    );
-    let (name, possible) = match heading.rsplit_once('/') {
-        Some((name, max)) => {
-            let max = Points::parse(max.trim()).with_context(|| {
-                format!("the column `{heading}` has no valid maximum; expected a heading such as `design/20`")
-            })?;
-            (name.trim(), Some(max))
-        }
-        None => {
-            headings::ensure_no_informal_maximum(heading)?;
-            (heading, None)
-        }
-    };
-    ensure!(
-        !DERIVED_COLUMNS.contains(&&*simplified(name)),
-        "the column `{heading}` would be added to the scores; next: delete it, and give a maximum in a heading such as `design/20`"
-    );
-    Ok(Column::Points(Item { name: name.to_owned(), points: None, possible }))
+    if lowercase == BONUS || lowercase == LATE {
+        return Ok(Column::Points(Item { name: heading.to_owned(), points: None, possible: None }));
+    }
+    if let Some((name, max)) = heading.rsplit_once('/')
+        && !name.trim().is_empty()
+        && let Some(max) = Points::parse(max.trim())
+    {
+        return Ok(Column::Points(Item { name: name.trim().to_owned(), points: None, possible: Some(max) }));
+    }
+    bail!(
+        "the column `{heading}` is unknown; expected a name with a maximum such as `design/20`, `{BONUS}`, `{LATE}`, `comment` or `feedback`; \
+         next: rename the column, or call it `{PRIVATE} {heading}` to have it ignored"
+    )
 }
 
 fn parse_row(cells: &roster::Row, columns: &[Column]) -> Result<Row> {
-    let mut row = Row { line: cells.line, names: Vec::new(), points: Vec::new(), comments: Vec::new() };
+    let mut row = Row { line: cells.line, names: Vec::new(), points: Vec::new(), comments: BTreeMap::new() };
     for index in 0..columns.len().max(cells.cells.len()) {
         let cell = cells.get(index);
         match columns.get(index).unwrap_or(&Column::Unnamed) {
-            Column::Points(item) => row.points.push(parse_points(cell, &item.name)?),
-            Column::Comment => row.comments.push(cells.as_typed(index).to_owned()),
+            Column::Points(item) => row.points.push(parse_points(cell, item)?),
+            Column::Comment(heading) => {
+                row.comments.insert(heading, cells.as_typed(index).to_owned());
+            }
+            Column::Private => {}
             _ if cell.is_empty() => {}
             Column::Student => {
                 cells.check_single_line(index)?;
@@ -182,8 +190,8 @@ fn parse_row(cells: &roster::Row, columns: &[Column]) -> Result<Row> {
             }
         }
     }
-    row.comments.retain(|comment| !comment.is_empty());
-    ensure!(!row.names.is_empty(), "the row names no student");
+    row.comments.retain(|_, comment| !comment.is_empty());
+    ensure!(!row.names.is_empty() || row.is_empty(), "the row names no student");
     Ok(row)
 }
 
@@ -211,7 +219,7 @@ fn rows_within_comments(
                     _ if cell.is_empty() => {}
                     Column::Student => names.push(cell.clone()),
                     Column::Points(_) => points.push(Points::parse_signed(cell)),
-                    Column::Comment | Column::Unnamed => {}
+                    Column::Comment(_) | Column::Private | Column::Unnamed => {}
                 }
             }
             let is_complete = cells.cells.len() >= columns.len();
@@ -228,17 +236,21 @@ fn rows_within_comments(
     found
 }
 
-fn parse_points(cell: &str, column: &str) -> Result<Option<Points>> {
+fn parse_points(cell: &str, item: &Item) -> Result<Option<Points>> {
     if cell.is_empty() {
         return Ok(None);
     }
+    let column = &item.name;
     let points = Points::parse_signed(cell).with_context(|| {
         format!("`{cell}` in the column `{column}` is not a number of points; expected a number such as 17.5 or -5, and text in a column `comment`")
     })?;
     ensure!(
-        !headings::is_penalty(column) || points <= Points::ZERO,
-        "`{cell}` in the column `{column}` would raise the score; next: write a penalty as -{points}, or name the column `bonus` if it adds points"
+        !item.is_named(LATE) || points <= Points::ZERO,
+        "`{cell}` in the column `{column}` would raise the score; next: write a penalty as -{points}, in points and not in days"
     );
+    if let Some(possible) = item.possible {
+        ensure!(points <= possible, "`{column}` has {points} points, but its maximum is {possible}");
+    }
     Ok(Some(points))
 }
 
@@ -256,7 +268,7 @@ mod tests {
             assert_eq!((&*items[1].name, items[1].possible), ("late", None));
             assert_eq!(rows.len(), 1);
             assert_eq!(rows[0].points, ["17.5", "-5"].map(Points::parse_signed));
-            assert_eq!(rows[0].comments, ["Clear, short; \"good\""]);
+            assert_eq!(rows[0].comments["comment"], "Clear, short; \"good\"");
         }
     }
 
@@ -272,7 +284,7 @@ mod tests {
             ("\"Two\nlines\"", "Two\nlines"),
         ] {
             let sheet = Sheet::parse(&format!("student,comment\nada,{cell}\n")).unwrap();
-            assert_eq!(sheet.rows[0].comments, [comment]);
+            assert_eq!(sheet.rows[0].comments["comment"], comment);
         }
     }
 
@@ -286,9 +298,24 @@ mod tests {
     }
 
     #[test]
-    fn other_headings_count_as_points() {
-        let text = "student,points,Question 2,Q3 points,demo (week 3),latency,Deductions,feedback\nanna,1,1,1,1,1,-1,\n";
-        assert_eq!(Sheet::parse(text).unwrap().items.len(), 6);
+    fn private_columns_are_ignored() {
+        let text = "student,Private total/8,bonus,private_notes\nanna,7,1,Copied?\n,7,,The average\n";
+
+        let Sheet { items, rows, .. } = Sheet::parse(text).unwrap();
+
+        assert_eq!(Vec::from_iter(items.iter().map(|item| &item.name)), ["bonus"]);
+        assert!(rows[0].comments.is_empty() && rows[1].is_empty());
+    }
+
+    #[test]
+    fn every_other_column_is_refused() {
+        for heading in
+            ["points", "Total points", "slip days", "Design (20)", "design/x", "/5", "Notes", "late days"]
+        {
+            let error = Sheet::parse(&format!("student,{heading}\n")).err().expect(heading).to_string();
+
+            assert!(error.contains(&format!("`private {heading}`")), "{heading}: {error}");
+        }
     }
 
     #[test]
@@ -300,25 +327,14 @@ mod tests {
             ("student;comment\nada;Fine\nbob;\"Good\" work\n", "line 3: a cell opens"),
             ("student,\"comment\nada,Fine\n", "line 1: a cell opens"),
             ("student,late\n\"ada,-1\nbob\",-2\n", "line 2: a name or an ID continues"),
-            ("student,design\nanna,good\n", "line 2: `good` in the column `design`"),
-            ("student,design\nanna,17,5\n", "`5` is in a column without a heading"),
+            ("student,design/20\nanna,good\n", "line 2: `good` in the column `design`"),
+            ("student,design/20\nanna,17,5\n", "`5` is in a column without a heading"),
+            ("student,design/20\nanna,21\n", "its maximum is 20"),
             ("student,late\nanna,-10%\n", "`-10%`"),
-            ("student,late penalty\nanna,5\n", "write a penalty as -5"),
-            ("student,design,total\nanna,5,5\n", "the column `total`"),
-            ("student,Deductions\nanna,5\n", "write a penalty as -5"),
-            ("student,Points off\nanna,5\n", "write a penalty as -5"),
-            ("student,Design (20)\n", "name it `Design/20`"),
-            ("student,Design [max. 7.5]\n", "name it `Design/7.5`"),
-            ("student,Design (0-20)\n", "name it `Design/20`"),
-            ("student,Q1 out of 20\n", "name it `Q1/20`"),
-            ("student,Design 20pts\n", "name it `Design/20`"),
-            ("student,points,part_a,design/20\n", "the tests would count twice"),
-            ("student,Late (10%)\n", "name it `Late`,"),
-            ("student,points,remark,id,name,late\n", "the tests would count twice"),
-            ("student,Notes\n", "may be private"),
-            ("student,design/x\n", "no valid maximum"),
-            ("student,design,design\n", "two columns"),
-            ("student,design\n,5\n", "names no student"),
+            ("student,Late\nanna,5\n", "write a penalty as -5"),
+            ("student,design/2,Design/3\n", "two columns"),
+            ("student,comment,comment\n", "two columns"),
+            ("student,design/20\n,5\n", "names no student"),
         ] {
             let error = format!("{:#}", Sheet::parse(text).err().expect(text));
             assert!(error.contains(cause), "{text}: {error}");

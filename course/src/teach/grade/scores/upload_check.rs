@@ -1,0 +1,76 @@
+//! The one comparison of a run with earlier ones: whether a student's new upload in the download needs `--accept`.
+//!
+//! Suppose that Ben has 60 points, and the instructor passes last week's download, in which he has 10. His upload
+//! differs from the one that was last seen, and earns less, so he is held back. His result keeps what it was compared
+//! with, so that a repeated run makes the same comparison.
+
+use super::origin::Origin;
+use serde::{Deserialize, Serialize};
+
+/// Where the upload of a result came from, and what it was compared with. It is stored in `marks.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UploadCheck {
+    /// Whether the graded upload is an override.
+    #[serde(rename = "override")]
+    pub is_override: bool,
+    /// The student's upload in the last download that had one.
+    pub downloaded: Option<Origin>,
+    /// The points of the last earlier result that was not held back.
+    pub released_points: Option<u32>,
+    /// What `downloaded` was compared with, for as long as that holds the result back.
+    pub held_against: Option<LastSeen>,
+}
+
+/// What earlier runs have recorded about a student's upload in the download.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LastSeen {
+    /// The download had this upload, or none.
+    Upload(Option<Origin>),
+    /// A result before format 10 was for this upload, which may be later than that of the download.
+    Later(Origin),
+    /// A result before format 9 does not say which upload it was for.
+    Unknown,
+}
+
+impl UploadCheck {
+    /// Returns what the next run compares the download with.
+    pub fn last_seen(&self) -> LastSeen {
+        match &self.held_against {
+            Some(last_seen) => last_seen.clone(),
+            None => LastSeen::Upload(self.downloaded.clone()),
+        }
+    }
+
+    /// Whether a result with `points` must be held back, given what was `last_seen`.
+    pub fn fails(&self, last_seen: &LastSeen, points: u32) -> bool {
+        let is_lower = Some(points) < self.released_points;
+        let Some(downloaded) = &self.downloaded else { return false };
+        match last_seen {
+            LastSeen::Upload(seen) => seen.as_ref() != Some(downloaded) && (is_lower || self.is_override),
+            _ if self.is_override => false,
+            LastSeen::Later(later) => {
+                let is_as_late =
+                    later.attachment_id.is_some() && downloaded.attachment_id >= later.attachment_id;
+                !downloaded.has_same_contents(later) && (is_lower || !is_as_late)
+            }
+            LastSeen::Unknown => self.released_points.is_some_and(|released| released != points),
+        }
+    }
+
+    /// Returns why the result is held back, or `None` if it is not.
+    pub fn reason(&self) -> Option<String> {
+        let reason = match (self.held_against.as_ref()?, self.released_points) {
+            (LastSeen::Upload(_), Some(points)) if !self.is_override => {
+                format!("the upload in the download has changed, and earns less than the earlier {points}")
+            }
+            (LastSeen::Upload(_), _) => {
+                "the upload in the download has changed, and the student has an override".to_owned()
+            }
+            (LastSeen::Later(_) | LastSeen::Unknown, _) => {
+                "an earlier release may have graded a later upload than that of the download".to_owned()
+            }
+        };
+        Some(reason)
+    }
+}

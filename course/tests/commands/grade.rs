@@ -641,7 +641,7 @@ fn results_without_times(folder: &Path) -> BTreeMap<String, String> {
             continue;
         }
         let name = path.strip_prefix(folder).unwrap().display().to_string();
-        let text = fs::read_to_string(&path).unwrap();
+        let text = String::from_utf8_lossy(&fs::read(&path).unwrap()).into_owned();
         let kept = match name.rsplit(['/', '.']).next().unwrap() {
             // In the JSON files, each timing is on its own line.
             "json" => {

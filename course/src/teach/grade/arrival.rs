@@ -58,20 +58,17 @@ impl<'a> Arrival<'a> {
         if let Some(dir) = &entry.earlier_dir {
             earlier = stored::result_in(dir, selection);
             check.released_points = earlier.as_ref().and_then(SubmissionScore::released_points);
-            match (earlier.as_ref().and_then(|earlier| earlier.upload_check.as_ref()), &check.downloaded) {
-                (Some(earlier_check), Some(_)) => last_seen = Some(earlier_check.last_seen()),
-                (Some(earlier_check), None) => {
-                    check.downloaded.clone_from(&earlier_check.downloaded);
-                    last_seen = Some(earlier_check.last_seen());
-                }
-                (None, Some(downloaded)) => {
-                    let uploads = EarlierUploads::read(dir, earlier.as_ref());
-                    last_seen = uploads.last_seen(entry, downloaded, earlier.as_ref());
-                }
-                (None, None) => {}
+            if let Some(earlier_check) = earlier.as_ref().and_then(|earlier| earlier.upload_check.as_ref()) {
+                last_seen = Some(earlier_check.last_seen());
+                check.downloaded = check.downloaded.or_else(|| earlier_check.downloaded.clone());
+            } else if let Some(downloaded) = &check.downloaded {
+                let uploads = EarlierUploads::read(dir, earlier.as_ref());
+                last_seen = uploads.last_seen(entry, downloaded, earlier.as_ref());
             }
         }
-        let (upload, attachment) = (entry.upload.clone(), entry.attachment.clone());
+
+        let upload = entry.upload.clone();
+        let attachment = entry.attachment.clone();
         Arrival { upload, earlier, attachment, origin, check, last_seen, selection, given }
     }
 
@@ -103,17 +100,20 @@ impl<'a> Arrival<'a> {
 
     /// Adds to the `score` of these `contents` where they came from, and any reason to hold it back.
     pub fn complete(&self, score: &mut SubmissionScore, contents: Contents) {
+        score.origin = Some(self.origin.clone());
+        score.attachment.clone_from(&self.attachment);
+        score.design = contents.design;
+        record_doubts(score, &contents.submission, self.is_accepted(&contents.submission));
+
         let mut check = self.check.clone();
         if let Some(last_seen) = &self.last_seen
             && check.fails(last_seen, score.points)
         {
             check.held_against = Some(last_seen.clone());
+        } else if score.open_doubts().is_none() {
+            check.released_points = None;
         }
         score.upload_check = Some(check);
-        score.origin = Some(self.origin.clone());
-        score.attachment.clone_from(&self.attachment);
-        score.design = contents.design;
-        record_doubts(score, &contents.submission, self.is_accepted(&contents.submission));
     }
 
     /// Whether the instructor has accepted the earlier result, and it had the same doubt about the same files.

@@ -3,7 +3,7 @@
 //! A class's grades follow from its files: the download, the overrides, the roster and the sheets of manual points. A
 //! stored result is a cache, and only `scores/upload_check.rs` compares a run with earlier ones.
 //!
-//! `assignment.rs` has what the results remember, `arrival.rs` finds the uploads that have no valid result, and
+//! `assignment.rs` has what the results remember. `entries.rs` asks `arrival.rs` which uploads have no valid result, and
 //! `batch.rs` takes each of those through the steps below.
 //! A directory imports only from those below it in the table.
 //!
@@ -26,6 +26,7 @@ mod batch;
 pub mod class;
 mod class_files;
 pub(crate) mod download;
+mod entries;
 pub(crate) mod execution;
 mod gradebook;
 pub(crate) mod hashing;
@@ -37,13 +38,10 @@ mod results;
 pub(crate) mod scores;
 pub(crate) mod submission;
 
-use crate::scoring::needs;
 use crate::tree::Tree;
 use crate::workspace::selection::Selection;
 use anyhow::{Context, Result, bail};
 use args::Args;
-use arrival::Arrival;
-use batch::Batch;
 use class_files::page::ClassPage;
 use course_run::lab::{self, Lab};
 use course_run::limits::{self, Clock};
@@ -52,21 +50,15 @@ use course_run::{running, show};
 use download::identify::KnownClass;
 use download::upload::{self, Upload, UploadedFile};
 use download::uploads::{self, Download};
-use execution::setup::{self, Setup, Starters};
-use execution::slot::Slot;
-use execution::unsandboxed::{self, Unsandboxed};
-use execution::worker::Worker;
-use execution::{flatc, plan, time_limits};
+use execution::setup::Starters;
+use execution::{flatc, plan, unsandboxed};
 use gradebook::{Gradebook, overrides, saved, stored};
-use hashing::digest;
-use isolation::confine::{Isolation, is_root};
-use isolation::kernel;
 #[cfg(target_os = "linux")]
 use isolation::sandbox;
 use platform::account;
 use platform::points::Points;
 use platform::roster::Roster;
-use scores::score::{FORMAT, SubmissionScore};
+use scores::score::SubmissionScore;
 use simnet::text::warn;
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
@@ -150,7 +142,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     files::create_dir(&args.out)?;
     let _lock = if lock.is_some() { lock } else { lock_results(&args.out)? };
-    let (mut book, method) = grade_entries(args, workspace, book)?;
+    let (mut book, method) = entries::grade(args, workspace, book)?;
     book.accept(&book.uploads_of(&args.accept)?)?;
 
     let summary = format!(
@@ -160,116 +152,6 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         limits::format_duration(clock.elapsed()),
     );
     finish(&args.out, &book, &summary)
-}
-
-/// Gives each entry of `book` its result, from the cache or from its tests. Also returns how the tests were run.
-fn grade_entries<'a>(
-    args: &Args,
-    workspace: &Workspace,
-    mut book: Gradebook<'a>,
-) -> Result<(Gradebook<'a>, String)> {
-    let selection = book.selection;
-    let lab = &selection.lab;
-    let standard = book.standard.clone();
-    let first_seed = if standard.first_seed == 0 { None } else { Some(standard.first_seed) };
-    let starters = Starters::of(workspace, lab)?;
-    let given = starters.given.clone();
-    let setup_digest = digest(&(
-        (env!("CARGO_PKG_VERSION"), FORMAT),
-        (&starters.graded, &starters.with_solved_imports, selection.argument()),
-        &setup::test_variables(lab, first_seed),
-    ));
-    let batch_digest = digest(&(&setup_digest, &standard));
-
-    // A machine without a sandbox must not mark uploads, because it could never grade them.
-    if !args.no_sandbox {
-        Isolation::find(args.in_container.is_some())?;
-    }
-
-    let Work { cached, changed, missing } = find_work(&book, &given, &batch_digest);
-    let batch = Batch {
-        arrivals: &changed,
-        selection,
-        first_seed,
-        standard: &standard,
-        commit: workspace.commit_variable().map(|(_, commit)| commit),
-        out: &args.out,
-        setup_digest: &batch_digest,
-    };
-    // This precedes the build, which can take minutes, and can fail or be interrupted.
-    running::without_interruption(|| {
-        running::set_interruption_note(None);
-        book.prepare_results()?;
-        for upload in changed.iter().map(|arrival| &arrival.upload).chain(&missing) {
-            book.mark_waiting(upload)?;
-        }
-        for score in cached {
-            batch.keep(score, &mut book)?;
-        }
-        class_files::class(&args.out, &book, &book.rows())
-    })?;
-
-    if changed.is_empty() {
-        return Ok((book, "all from stored results".to_owned()));
-    }
-    if let Some(reason) = missing_software(selection)? {
-        return Ok((
-            batch.grade(&[Worker::Unavailable(reason)], book)?,
-            "without running any test".to_owned(),
-        ));
-    }
-    if args.no_sandbox {
-        let worker = Worker::Unsandboxed(Unsandboxed::new(workspace, lab, &given, standard.limits)?);
-        return Ok((batch.grade(&[worker], book)?, "one at a time, without a sandbox".to_owned()));
-    }
-
-    let setup = Setup::new(workspace, lab, starters, args.in_container.as_deref(), &args.private_paths())?;
-    let mut grader = setup.grader(lab, standard.limits.memory, first_seed);
-    setup.warm_up(&grader)?;
-    let solution = reference::solution(&grader, &setup.base, &setup_digest)?;
-    time_limits::set(&mut grader, &solution, standard.limits);
-
-    let mut workers = Vec::new();
-    let jobs = if kernel::shares_thread_limit() { 1 } else { args.jobs() };
-    for number in 0..jobs {
-        workers.push(Worker::Sandboxed(&grader, Slot::new(&setup.base, number, grader.isolation)?));
-    }
-    let method = format!("each test isolated by {}", describe_isolation(grader.isolation));
-    Ok((batch.grade(&workers, book)?, method))
-}
-
-/// The entries of a run, by what they need.
-#[derive(Default)]
-struct Work<'a> {
-    /// The stored results that are still valid.
-    cached: Vec<SubmissionScore>,
-    /// The uploads whose tests have to run.
-    changed: Vec<Arrival<'a>>,
-    /// The uploads that only the download's index has.
-    missing: Vec<Upload>,
-}
-
-/// Reads the upload of each entry of `book`, and changes nothing. `given` has the starter's files.
-fn find_work<'a>(book: &Gradebook<'a>, given: &'a Tree, setup_digest: &str) -> Work<'a> {
-    let mut work = Work::default();
-    for (number, entry) in (1..).zip(&book.entries) {
-        warn(format_args!(
-            "{:>12} {}, upload {number}/{}",
-            "Reading",
-            entry.upload.student,
-            book.entries.len()
-        ));
-        if entry.upload.files.is_empty() {
-            work.missing.push(entry.upload.clone());
-            continue;
-        }
-        let arrival = Arrival::new(entry, book.selection, given);
-        match arrival.current_result(setup_digest) {
-            Some(score) => work.cached.push(score),
-            None => work.changed.push(arrival),
-        }
-    }
-    work
 }
 
 /// Fails unless `--no-sandbox` is given exactly if submissions are graded whose tests cannot run in the sandbox.
@@ -287,17 +169,6 @@ fn ensure_right_isolation(args: &Args, selection: &Selection) -> Result<()> {
         }
         _ => Ok(()),
     }
-}
-
-/// Checks the software that the tests of a practical need. If some is missing, prints how to get it, and returns why no
-/// submission can be graded.
-fn missing_software(selection: &Selection) -> Result<Option<String>> {
-    if !selection.is_practical() {
-        return Ok(None);
-    }
-    let Err(unmet) = needs::provide(&Lab::load(selection.lab.folder.of_lab())?) else { return Ok(None) };
-    warn(unmet.advice.trim_end());
-    Ok(Some(unmet.to_string()))
 }
 
 /// Fails if the name of an upload does not show whose it is.
@@ -342,14 +213,6 @@ fn lock_results(out: &Path) -> Result<Option<File>> {
         );
     }
     Ok(Some(dir))
-}
-
-fn describe_isolation(isolation: Isolation) -> &'static str {
-    match isolation {
-        Isolation::Container => "this container, as an unprivileged user with network access",
-        Isolation::Namespaces if is_root() => "namespaces, as an unprivileged user",
-        Isolation::Namespaces => "user namespaces",
-    }
 }
 
 /// Writes the files of the class again, without grading anything.
@@ -418,7 +281,7 @@ fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
     let table = class_files::table::text(&book.selection.lab, &rows.iter().collect::<Vec<_>>());
     show::out(&format!("{table}\n{}", page.first_rows()));
     show::out(&format!("{summary}\nresults: {}\nclass: {}\n{archives}", out.display(), page_path.display()));
-    show::out(&last_line(&rows));
+    show::out(&last_line(book, &rows));
 
     let errors = gradebook::warnings::missing_scores(&rows);
     for error in &errors {
@@ -428,11 +291,12 @@ fn finish(out: &Path, book: &Gradebook, summary: &str) -> Result<u8> {
 }
 
 /// Returns the line that counts the exported `rows`, and among them those with 0 for lack of an upload.
-fn last_line(rows: &[SubmissionScore]) -> String {
+fn last_line(book: &Gradebook, rows: &[SubmissionScore]) -> String {
+    let file = book.export(rows).map_or("grades.csv", |export| export.file());
     let exported = Vec::from_iter(rows.iter().filter(|row| row.is_exported()));
     let zeros = exported.iter().filter(|row| row.is_absent() && row.total() == Some(Points::ZERO)).count();
     format!(
-        "exported: {} of {}; {zeros} with 0 for lack of an upload\n",
+        "exported to {file}: {} of {}; {zeros} with 0 for lack of an upload\n",
         exported.len(),
         show::count(rows.len(), "student")
     )

@@ -93,7 +93,9 @@ fn repeated_command_exports_two_sheets_and_an_email() {
     let sheets = ["--manual", &class.path("first.csv"), "--manual", &class.path("results/blank-sheet.csv")];
     class.save_right(BENS_EMAIL);
 
-    class.repeat(&sheets).expect(0, &["graded the override", "exported: 2 of 2 students; 0 with 0"]);
+    class
+        .repeat(&sheets)
+        .expect(0, &["graded the override", "exported to canvas.csv: 2 of 2 students; 0 with 0"]);
 
     class.expect_export(&["Ada,1001,,45", "Ben,1002,,60"]);
     assert_eq!(class.canvas_reports(), ["ada_1001_51_report.html", "ben_1002_52_report.html"]);

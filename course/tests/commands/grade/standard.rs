@@ -107,7 +107,10 @@ fn outdated_results_count_again_in_the_commit_that_graded_them() {
 
     class.course.replace("01-counter/lab.toml", "points = 3", "points = 4");
     let errors = class.course.course(&update).expect(3, &[]).stderr.clone();
-    assert!(errors.contains("regrade") && errors.contains(&format!("(commit {commit})")), "{errors}");
+    assert!(
+        errors.contains("with the submissions") && errors.contains(&format!("(commit {commit})")),
+        "{errors}"
+    );
     assert!(class.result("students/ben_1002/index.html").contains("6 of 6 points"));
 
     class.course.replace("01-counter/lab.toml", "points = 4", "points = 3");

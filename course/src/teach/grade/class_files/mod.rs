@@ -28,8 +28,10 @@ use crate::teach::grade::results::{
 };
 use crate::teach::grade::scores::score::SubmissionScore;
 use anyhow::Result;
+use course_run::show;
 use course_run::workspace::files;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Writes the files that cover the whole class to `out`.
@@ -67,8 +69,8 @@ pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<(
 
 /// Writes the file for the platform of `export`, and removes any other, because it would be stale.
 fn write_export(out: &Path, book: &Gradebook, export: Option<Export<'_>>) -> Result<()> {
-    let canvas = out.join("canvas.csv");
-    let moodle = out.join("moodle.csv");
+    let canvas = out.join(Export::CANVAS_FILE);
+    let moodle = out.join(Export::MOODLE_FILE);
     match export {
         Some(export) if export.platform == Platform::Canvas => {
             files::write(&canvas, platforms::canvas(&export))?;
@@ -114,20 +116,22 @@ pub fn reports(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result
         remove_reports(&student_dir(out, student))?;
     }
 
+    let by_upload = BTreeMap::from_iter(show::grouped(rows.iter().map(|row| (row.upload_name(), row))));
     for score in book.current_scores() {
-        // The result was outdated, but the change has been undone.
+        // The result did not count, but the change has been undone.
         let dir = student_dir(out, &score.student);
         if dir.join("marks.json").exists() && !dir.join("index.html").exists() {
             student(&dir, book.selection, score)?;
         }
+
+        // The report of a group has the manual points only if they are those of every member.
+        let Some(members) = by_upload.get(score.student.as_str()) else { continue };
+        let is_common = members.iter().all(|member| member.manual == members[0].manual);
+        let manual = if is_common { members[0].manual.clone() } else { None };
+        report(&dir, book.selection, &SubmissionScore { manual, ..score.clone() })?;
     }
 
-    for row in rows.iter().filter(|row| row.not_graded.is_none()) {
-        if let Some(score) = book.score_of(&row.student) {
-            let score = SubmissionScore { manual: row.manual.clone(), ..score.clone() };
-            report(&student_dir(out, &row.student), book.selection, &score)?;
-            continue;
-        }
+    for row in rows.iter().filter(|row| row.not_graded.is_none() && book.score_of(&row.student).is_none()) {
         let dir = student_dir(out, &directory_name(&row.student));
         let had_report = dir.join("index.html").exists() && !dir.join("marks.json").exists();
         if had_report || row.manual.as_ref().is_some_and(|manual| !manual.is_empty()) {

@@ -88,11 +88,10 @@ impl Gradebook<'_> {
 
     /// Fails if a class that submits through a platform has an upload that did not come from there.
     fn ensure_nothing_is_added(&self, download: &Download) -> Result<()> {
+        let mut earlier =
+            self.scores.values().filter(|score| !score.is_override() && !score.tests.is_empty());
         let mut added = download.added.first().cloned();
-        if self
-            .scores
-            .values()
-            .any(|score| is_from_platform(score) && !score.is_override() && !score.tests.is_empty())
+        if earlier.any(is_from_platform)
             && let Some(upload) = download.uploads.iter().find(|upload| upload.account.is_none())
         {
             added = Some(name_of(&upload.files[0].path));
@@ -179,24 +178,20 @@ impl Gradebook<'_> {
 /// Puts an override in the place of its student's entry, or adds one. The row keeps its name and its account, so that
 /// the report is returned through the platform, unless the override is a later upload from Canvas.
 fn apply(Override { mut upload, identity }: Override, entries: &mut Vec<Entry>, stored: &[Stored]) {
-    let downloaded = match entries.iter().find(|entry| entry.identity.is_same(&identity)) {
-        Some(own) => own.downloaded.clone(),
-        None => entries
-            .iter()
-            .find(|group| group.identity.overlaps(&identity))
-            .and_then(|group| group.downloaded.clone()),
-    };
-    let row = match entries.iter().position(|entry| entry.identity.is_same(&identity)) {
-        Some(position) => {
-            let replaced = entries.remove(position);
-            Some((replaced.upload, replaced.attachment))
+    let mut downloaded = None;
+    let mut row = None;
+    if let Some(position) = entries.iter().position(|entry| entry.identity.is_same(&identity)) {
+        let replaced = entries.remove(position);
+        downloaded = replaced.downloaded;
+        row = Some((replaced.upload, replaced.attachment));
+    } else {
+        if let Some(group) = entries.iter().find(|group| group.identity.overlaps(&identity)) {
+            downloaded.clone_from(&group.downloaded);
         }
-        None => {
-            stored.iter().find(|stored| stored.identity.is_same(&identity)).map(|Stored { score, .. }| {
-                (Upload::named(&score.student, score.account.as_ref()), score.attachment.clone())
-            })
+        if let Some(Stored { score, .. }) = stored.iter().find(|stored| stored.identity.is_same(&identity)) {
+            row = Some((Upload::named(&score.student, score.account.as_ref()), score.attachment.clone()));
         }
-    };
+    }
 
     let mut attachment = upload.attachment();
     if let Some((mut row, row_attachment)) = row

@@ -36,6 +36,19 @@ pub struct Export<'a> {
     pub scores: Vec<ExportedScore<'a>>,
 }
 
+impl Export<'_> {
+    /// The name of the file for Canvas.
+    pub const CANVAS_FILE: &'static str = "canvas.csv";
+
+    /// The name of the file for Moodle.
+    pub const MOODLE_FILE: &'static str = "moodle.csv";
+
+    /// Returns the name of this export's file.
+    pub fn file(&self) -> &'static str {
+        if self.platform == Platform::Moodle { Self::MOODLE_FILE } else { Self::CANVAS_FILE }
+    }
+}
+
 /// One row of a file for import.
 pub struct ExportedScore<'a> {
     /// The student's row in the gradebook.

@@ -98,7 +98,7 @@ pub struct Gradebook<'a> {
     scores: BTreeMap<String, SubmissionScore>,
     /// The directory of each result that was stored when the run began, by its key in `scores`.
     dirs: BTreeMap<String, PathBuf>,
-    /// The directories of the stored results that count for nobody any more.
+    /// The directories of the stored results that no longer count for any student.
     obsolete_dirs: Vec<PathBuf>,
     /// What this run grades, sorted by name.
     pub entries: Vec<Entry>,
@@ -236,7 +236,7 @@ impl<'a> Gradebook<'a> {
     }
 
     /// Makes the first changes of a run. It saves the roster and the manual points, moves the results of each student
-    /// whose name has changed, and removes those that count for nobody.
+    /// whose name has changed, and removes the obsolete ones.
     pub fn prepare_results(&self) -> Result<()> {
         // The last run may have been killed while it wrote a file.
         files::remove_unfinished_writes(self.out);

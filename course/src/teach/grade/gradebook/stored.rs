@@ -111,7 +111,10 @@ pub fn scores(out: &Path, selection: &Selection, results: &Value) -> Vec<(PathBu
 
         let Some(mut score) = stored else {
             if path.exists() {
-                warn(format_args!("warning: {} is damaged; next: grade that student again", path.display()));
+                warn(format_args!(
+                    "warning: {} is damaged; next: run `grade` with the submissions",
+                    path.display()
+                ));
                 if let Some(row) = damaged_row(&name_of(folder), selection, results) {
                     scores.push((folder.clone(), row));
                 }

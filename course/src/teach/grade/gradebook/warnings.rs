@@ -56,7 +56,7 @@ impl Gradebook<'_> {
     }
 
     fn export_warnings(&self, export: &Export<'_>) -> Vec<String> {
-        let file = if export.platform == Platform::Moodle { "moodle.csv" } else { "canvas.csv" };
+        let file = export.file();
         let mut warnings = Vec::new();
         for score in &export.scores {
             let student = &score.row.student;

@@ -15,7 +15,7 @@ pub struct UploadCheck {
     pub is_override: bool,
     /// The student's upload in the last download that had one.
     pub downloaded: Option<Origin>,
-    /// The points of the last earlier result that was not held back.
+    /// If the result is held back, the points of the last one that was not.
     pub released_points: Option<u32>,
     /// What `downloaded` was compared with, for as long as that holds the result back.
     pub held_against: Option<LastSeen>,
@@ -62,14 +62,19 @@ impl UploadCheck {
     pub fn reason(&self) -> Option<String> {
         let reason = match (self.held_against.as_ref()?, self.released_points) {
             (LastSeen::Upload(_), Some(points)) if !self.is_override => {
-                format!("the upload in the download has changed, and earns less than the earlier {points}")
+                format!(
+                    "the upload in the download has changed, and earns less than the earlier {points} points"
+                )
             }
             (LastSeen::Upload(_), _) => {
                 "the upload in the download has changed, and the student has an override".to_owned()
             }
-            (LastSeen::Later(_) | LastSeen::Unknown, _) => {
-                "an earlier release may have graded a later upload than that of the download".to_owned()
+            (_, Some(points)) => {
+                format!(
+                    "an earlier release gave {points} points to an upload that may be later than the download's"
+                )
             }
+            (_, None) => "an earlier release had an upload that may be later than the download's".to_owned(),
         };
         Some(reason)
     }

@@ -71,7 +71,7 @@ struct Term {
 #[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
 fn every_export_of_a_term_matches_the_model() {
     require_sandbox();
-    let terms = std::env::var("GRADING_TERMS").map_or(1, |terms| terms.parse().expect("a number of terms"));
+    let terms = std::env::var("GRADING_TERMS").map_or(2, |terms| terms.parse().expect("a number of terms"));
     for seed in 0..terms {
         let mut term = Term::new(seed);
         let mut steps = Vec::new();

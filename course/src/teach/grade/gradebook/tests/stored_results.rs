@@ -27,9 +27,8 @@ fn scores_that_an_earlier_release_set_aside_are_recovered() {
         results.grade(&[(upload, 4)], Some(roster), None).unwrap();
         let marks = format!("students/{}/marks.json", super::upload(upload).student);
         let before = [results.read("grades.csv"), results.read(&marks)];
-        for lost in ["students", "table.txt"] {
-            tree::remove(&results.path(lost)).unwrap();
-        }
+        tree::remove(&results.path("students")).unwrap();
+        fs::remove_file(results.path("table.txt")).unwrap();
 
         results.grade(&[], Some(roster), None).unwrap();
 

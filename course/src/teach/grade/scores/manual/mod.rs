@@ -105,9 +105,13 @@ impl ManualPoints {
         let keys = BTreeSet::from_iter(class.rows.iter().map(SubmissionScore::key));
         let former = self.known_names.iter().filter(|(name, key)| !name.is_empty() && !keys.contains(key));
         let merge = Merge::of(sheets, class, &former.map(|(name, _)| name.clone()).collect())?;
-        let mut new = ManualPoints { known_names: self.known_names.clone(), ..ManualPoints::default() };
-        new.format = FORMAT;
-        new.items = merge.items.clone();
+
+        let mut new = ManualPoints {
+            format: FORMAT,
+            items: merge.items.clone(),
+            known_names: self.known_names.clone(),
+            ..ManualPoints::default()
+        };
         for row in class.rows {
             let score = merge.score_of(row);
             if !score.is_empty() {

@@ -1,4 +1,4 @@
-//! Upgrades a running Raft cluster from the last release without cluster identity, one member at a time.
+//! Upgrades a running Raft cluster from the last release, one member at a time.
 //!
 //! The test builds that release from the git history. To use an existing build instead, set `PREVIOUS_RAFT`
 //! to the path of its `raft` program.
@@ -12,7 +12,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-const PREVIOUS_RELEASE: &str = "4d932e7f";
+const PREVIOUS_RELEASE: &str = "510b51e5";
 
 fn run(command: &mut Command) {
     assert!(command.status().is_ok_and(|status| status.success()), "{command:?} failed");
@@ -128,16 +128,13 @@ fn raft_cluster_is_upgraded_one_member_at_a_time() {
         cluster.restart(member, &old);
     }
     exercise(&cluster);
-    // m2 is rolled back once, which is allowed until the last member has been upgraded.
-    for (member, program) in [(0, &new), (1, &new), (1, &old), (1, &new), (2, &new)] {
-        cluster.restart(member, program);
+
+    for member in 0..3 {
+        cluster.restart(member, &new);
         exercise(&cluster);
     }
 
-    cluster.restart(2, &old);
-    wait_until("the old release is refused", || {
-        (0..2).any(|member| cluster.log(member).contains("upgrade m3"))
-    });
-    cluster.restart(2, &new);
-    exercise(&cluster);
+    for member in 0..3 {
+        assert!(!cluster.log(member).contains("refus"), "{}", cluster.log(member));
+    }
 }

@@ -213,21 +213,21 @@ fn wait_for_closed_ports(cluster: &Cluster, member: usize) {
 }
 
 #[test]
-fn cluster_without_an_identity_is_upgraded_one_member_at_a_time() {
+fn directories_without_an_identity_open_and_their_program_is_refused() {
     let mut cluster = Cluster::new("serve");
     let mut client = cluster.client();
     let old = [0, 1, 2].map(|member| OldMember::start(&cluster, member));
     put(&mut client, 9);
-    for (member, old) in old.into_iter().enumerate() {
-        cluster.converge();
-        drop(old);
-        wait_for_closed_ports(&cluster, member);
-        // The other two members, of whichever release, form a majority.
-        put(&mut client, member as u32);
-        cluster.run(member, &[]);
-    }
     cluster.converge();
-    expect("all writes survive the upgrade", 4, values(&mut client).len());
+    drop(old);
+
+    for member in 0..3 {
+        wait_for_closed_ports(&cluster, member);
+    }
+    cluster.run_all();
+
+    cluster.converge();
+    expect("all writes survive the upgrade", 1, values(&mut client).len());
 
     let downgraded = (leader(&mut client) + 1) % 3;
     cluster.kill(downgraded);

@@ -373,6 +373,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         let program = format!("{} {}", options.lab, S::PROTOCOL);
         let mut membership = if self.0.is_replica(options.me) {
             Membership::of_role(&program, options.me, &options.names)
+                .with_replicas(|node| self.0.is_replica(node))
         } else {
             Membership::new(&program, [options.me])
         };

@@ -20,7 +20,8 @@ use std::path::{Path, PathBuf};
 /// | `journal.next` | the output file of the next compaction; exists while the directory is open |
 /// | `journal.damaged`, `journal.damaged.2`, … | the journal as it was before each repair; a node never reads, replaces or deletes these |
 /// | `cluster.json` | the [cluster](crate::local::cluster) of a manually started node |
-/// | `starts.json` | the starts of such a node and of its peers, which reveal an old copy of the directory |
+/// | `starts.json` | the histories of this directory and of the peers' ones, which reveal an old copy |
+/// | `contradicted` | why the node has stopped to keep its committed entries, if it has |
 /// | `reserve` | [disk space](super::disk_space) for the journal when the disk is full; optional |
 ///
 /// The sync marker is in a separate file so that it can reveal a journal that was truncated or replaced by an
@@ -69,10 +70,8 @@ impl Folder {
     /// Fails if another process holds the lock, or on an I/O error.
     pub fn take(path: &Path) -> io::Result<Self> {
         let shown = path.display();
-        let with_context = |what: &str, error: io::Error| {
-            io::Error::new(error.kind(), format!("could not {what} the data directory {shown}: {error}"))
-        };
-        create_dir_durably(path).map_err(|error| with_context("create", error))?;
+        let with_context = |what: &str, error: io::Error| directory_error(path, what, &error);
+        create_data_directory(path)?;
 
         let open = |name| {
             OpenOptions::new().create(true).truncate(false).read(true).write(true).open(path.join(name))
@@ -159,6 +158,26 @@ pub(crate) fn copy_number(name: &str) -> Option<u64> {
         "" => Some(1),
         suffix => suffix.strip_prefix('.')?.parse().ok(),
     }
+}
+
+/// Creates the data directory `path` durably, unless it exists.
+///
+/// # Errors
+/// Fails with a message for the operator.
+pub fn create_data_directory(path: &Path) -> io::Result<()> {
+    create_dir_durably(path).map_err(|error| directory_error(path, "create", &error))
+}
+
+/// Describes the `error` of the action `what` on the data directory `path`.
+fn directory_error(path: &Path, what: &str, error: &io::Error) -> io::Error {
+    let advice = match error.kind() {
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
+            "; next: choose a directory that you can write to, as with --data DIR"
+        }
+        _ => "",
+    };
+    let shown = path.display();
+    io::Error::new(error.kind(), format!("could not {what} the data directory {shown}: {error}{advice}"))
 }
 
 /// Creates a directory and its parents durably. If a power failure removed one, the next start would look

@@ -26,8 +26,9 @@ const BATCH: usize = 256;
 /// An embedded node that is ready to [run](Embedded::run).
 pub struct Embedded<P: Process> {
     engine: Engine<P>,
-    disk: Option<FileStorage<Folder>>,
+    /// Dropping the gate waits for its write to the directory, so it precedes the `disk`, which holds the lock.
     gate: Gate,
+    disk: Option<FileStorage<Folder>>,
     /// The incarnation number.
     life: u64,
     written: u64,
@@ -120,6 +121,17 @@ impl<P: Process> Embedded<P> {
     /// Fails like [`run`](Embedded::run).
     pub async fn run_from(
         mut self,
+        envelopes: mpsc::Receiver<impl Into<Envelope>>,
+        requests: mpsc::UnboundedReceiver<P::Message>,
+        send: impl FnMut(NodeId, Envelope),
+        notify: impl FnMut(P::Message) -> ControlFlow<()>,
+    ) -> Result<(), NodeError> {
+        let ended = self.handle_events(envelopes, requests, send, notify).await;
+        ended.map_err(|error| self.gate.fail(error))
+    }
+
+    async fn handle_events(
+        &mut self,
         mut envelopes: mpsc::Receiver<impl Into<Envelope>>,
         mut requests: mpsc::UnboundedReceiver<P::Message>,
         mut send: impl FnMut(NodeId, Envelope),
@@ -134,6 +146,7 @@ impl<P: Process> Embedded<P> {
                 return Ok(());
             }
             let wakes_at = self.engine.wakes_at().map(|at_us| self.clock.instant(at_us));
+            let gate_wakes_at = self.gate.wakes_at_us().map(|at_us| self.clock.instant(at_us));
             tokio::select! {
                 _ = envelopes.recv_many(&mut arrived, BATCH), if !envelopes.is_closed() => {
                     for envelope in arrived.drain(..) {
@@ -157,6 +170,7 @@ impl<P: Process> Embedded<P> {
                     }
                 }
                 () = or_never(wakes_at.map(sleep_until)) => self.engine.wake(self.clock.now_us())?,
+                () = or_never(gate_wakes_at.map(sleep_until)) => self.gate.wake(self.clock.now_us()),
             }
         }
     }
@@ -200,6 +214,7 @@ impl<P: Process> Embedded<P> {
                         if let Some(disk) = &mut self.disk {
                             disk.commit(writes)?;
                         }
+                        self.gate.synced();
                         self.engine.synced(self.clock.now_us());
                     }
                     Action::Output(_) => {}

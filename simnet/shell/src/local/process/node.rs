@@ -234,6 +234,8 @@ const MAX_PAUSED_SLEEP_US: u64 = 60_000_000;
 /// How long a [graceful](Shutdown::Graceful) shutdown waits for reserved requests, and for the peers to read the last
 /// messages.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long an [immediate](Shutdown::Immediate) shutdown waits for the peers to read the gate's last announcement.
+const LAST_ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How a node stops. It saves its storage in either case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -393,6 +395,7 @@ pub(super) async fn run_with_hosts(
         Ok(shutdown) => event_loop.shut_down(shutdown).await,
         Err(error) => Err(error),
     };
+    let ended = ended.map_err(|error| event_loop.gate.fail(error));
     // Even a node that has failed records its events, and frees its address and its directory for the next start.
     let recorded = event_loop.record();
     event_loop.wire.close().await;
@@ -605,14 +608,15 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
             Disk::None => None,
             _ => Some(now_us + MARKER_DELAY_US),
         };
+        self.gate.synced();
         self.inner.synced(now_us);
     }
 
     fn wakes_at(&mut self) -> Option<Instant> {
         let delayed = self.outbox.next_due_us();
         let engine = if self.halted { None } else { self.inner.wakes_at() };
-        let earliest_us =
-            [delayed, engine, self.marker_due_us, self.silence.due_us()].into_iter().flatten().min()?;
+        let deadlines = [delayed, engine, self.marker_due_us, self.silence.due_us(), self.gate.wakes_at_us()];
+        let earliest_us = deadlines.into_iter().flatten().min()?;
         Some(self.clock.instant(earliest_us))
     }
 
@@ -622,7 +626,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         }
     }
 
-    /// Handles what is due: the sync marker, the report of silent peers, and the process's own events.
+    /// Handles what is due: the sync marker, the report of silent peers, the gate's save, and the process's own events.
     fn wake(&mut self) -> Result<(), NodeError> {
         let now_us = self.clock.now_us();
         if self.marker_due_us.is_some_and(|at| at <= now_us) {
@@ -632,6 +636,8 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
         if self.silence.due_us().is_some_and(|at| at <= now_us) {
             self.report_silent_peers();
         }
+        self.gate.wake(now_us);
+        self.flush_gate();
         if !self.halted {
             self.inner.wake(now_us)?;
             // Deliver any further messages that the node has sent to itself.
@@ -729,10 +735,18 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
     async fn shut_down(&mut self, shutdown: Shutdown) -> Result<(), NodeError> {
         if shutdown == Shutdown::Graceful {
             self.finish_accepted_work().await?;
-            self.wire.flush(FLUSH_TIMEOUT).await;
         }
         self.record()?;
-        self.save().await
+        self.save().await?;
+
+        let has_announced = self.gate.close();
+        self.flush_gate();
+        if shutdown == Shutdown::Graceful {
+            self.wire.flush(FLUSH_TIMEOUT).await;
+        } else if has_announced {
+            let _ = timeout(LAST_ANNOUNCEMENT_TIMEOUT, self.wire.flush(FLUSH_TIMEOUT)).await;
+        }
+        Ok(())
     }
 
     /// Delivers the gateway's queued requests, and completes every sync, which releases the messages that wait for it.
@@ -766,6 +780,7 @@ impl<I: NodeCore + ?Sized> EventLoop<'_, I> {
     async fn save(&mut self) -> Result<(), NodeError> {
         if let Disk::Committing(_) = self.disk {
             self.disk.finished().await?;
+            self.gate.synced();
         }
         let unsynced = self.inner.take_unsynced();
         if !unsynced.is_empty() {

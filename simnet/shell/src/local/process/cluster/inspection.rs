@@ -1,5 +1,6 @@
 //! Reads the data directory of a stopped node without changing it, and copies its intact part.
 
+use super::contradiction;
 use super::record::{self, Record};
 use crate::local::disk::folder::{JOURNAL, LOCK, MARK, NEXT, copy_number, create_dir_durably};
 use crate::local::disk::journal::{self, IntactPrefix};
@@ -106,6 +107,14 @@ impl Inspection {
         )
     }
 
+    /// Returns why the directory is marked as [contradicted](super#when-committed-entries-are-contradicted), if it is.
+    ///
+    /// # Errors
+    /// Fails if the mark cannot be read.
+    pub fn contradiction(&self) -> io::Result<Option<String>> {
+        contradiction::read(&self.directory)
+    }
+
     /// Creates the data directory `copy`, whose journal ends before the first damage.
     ///
     /// # Errors
@@ -123,7 +132,7 @@ impl Inspection {
         // A node refuses a directory that has an ID in its lock file but no journal, so the journal comes last.
         // The sync marker is left out, because it describes the whole journal.
         create_dir_durably(&copy)?;
-        for name in [LOCK, record::FILE] {
+        for name in [LOCK, record::FILE, contradiction::FILE] {
             if let Some(bytes) = read_if_present(&self.directory.join(name))? {
                 write_new(&copy.join(name), &bytes)?;
             }

@@ -24,13 +24,20 @@ fn exchange(gates: &mut [Gate]) -> io::Result<()> {
     Ok(())
 }
 
-/// Starts the first `upgraded` members of a cluster of 3, and lets them meet.
-fn cluster(upgraded: u32) -> (Vec<Gate>, [TempDir; 3]) {
+/// Starts the first `running` members of a cluster of 3, and lets them meet.
+fn cluster(running: u32) -> (Vec<Gate>, [TempDir; 3]) {
     let directories = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let mut gates: Vec<Gate> =
-        (0..upgraded).map(|me| start(me, 3, &directories[me as usize], 1).unwrap()).collect();
+        (0..running).map(|me| start(me, 3, &directories[me as usize], 1).unwrap()).collect();
     exchange(&mut gates).unwrap();
     (gates, directories)
+}
+
+/// Makes `gates` save what they have learned.
+fn close(gates: &mut [Gate]) {
+    for gate in gates {
+        gate.close();
+    }
 }
 
 /// Returns a protocol message of m3's incarnation `life`.
@@ -39,32 +46,39 @@ fn message_of_m3(life: u64, number: u64) -> Envelope {
 }
 
 #[test]
-fn older_release_is_admitted_until_all_members_have_been_upgraded() {
-    for (upgraded, is_admitted) in [(1, true), (2, true), (3, false)] {
-        let (mut gates, _directories) = cluster(upgraded);
+fn no_message_is_admitted_before_an_announcement() {
+    for running in 1..=3 {
+        let (mut gates, _directories) = cluster(running);
+
         gates[0].receive(message_of_m3(5_000, 0), 0).unwrap();
-        assert_eq!(gates[0].next_admitted().is_some(), is_admitted, "{upgraded} upgraded members");
+
+        assert_eq!(gates[0].next_admitted(), None, "{running} members have met");
     }
 }
 
 #[test]
-fn library_admits_no_message_before_an_announcement() {
-    let (mut gates, _directories) = cluster(1);
-    gates[0].membership = gates[0].membership.take().map(Membership::for_library);
+fn announcement_without_a_readable_postscript_vouches_for_nothing() {
+    let (mut gates, directories) = cluster(3);
+    let (_, mut announcement) = start(2, 3, &directories[2], 5_000).unwrap().next_outgoing().unwrap();
+    announcement.message.pop();
 
+    gates[0].receive(announcement, 0).unwrap();
     gates[0].receive(message_of_m3(5_000, 0), 0).unwrap();
 
     assert_eq!(gates[0].next_admitted(), None);
 }
 
 #[test]
-fn older_release_receives_few_announcements() {
-    let (mut gates, _directories) = cluster(2);
-    for second in 0..3_600 {
-        gates[0].receive(message_of_m3(5_000, second), second * 1_000_000).unwrap();
+fn first_message_of_a_member_without_a_directory_needs_no_round_trip() {
+    let (mut gates, _directories) = cluster(3);
+    let mut in_memory = start_empty_m3(&gates, None, 5_000);
+
+    in_memory.send(NodeId(0), message_of_m3(5_000, 0));
+    while let Some((_, envelope)) = in_memory.next_outgoing() {
+        gates[0].receive(envelope, 0).unwrap();
     }
-    let count = gates[0].outgoing.len();
-    assert!((1..10).contains(&count), "{count} announcements in an hour");
+
+    assert_eq!(gates[0].next_admitted(), Some(message_of_m3(5_000, 0)));
 }
 
 #[test]
@@ -218,7 +232,8 @@ fn stale_directory_stays_refused_without_its_witnesses() {
 
 #[test]
 fn witness_remembers_a_start_after_its_own_restart() {
-    let (_gates, directories, backup) = cluster_with_backup_of_m3();
+    let (mut gates, directories, backup) = cluster_with_backup_of_m3();
+    close(&mut gates);
 
     let mut gates = [start(0, 3, &directories[0], 10_000).unwrap(), start(2, 3, &backup, 10_000).unwrap()];
 
@@ -242,7 +257,8 @@ fn member_that_has_restarted_alone_is_admitted() {
 
 #[test]
 fn backup_of_the_whole_stopped_cluster_is_admitted() {
-    let (_gates, directories) = cluster(3);
+    let (mut gates, directories) = cluster(3);
+    close(&mut gates);
     let backups = directories.each_ref().map(back_up);
     let restart = |directories: &[TempDir; 3], life| {
         exchange(&mut [0, 1, 2].map(|me| start(me, 3, &directories[me as usize], life).unwrap()))
@@ -284,6 +300,7 @@ fn mistaken_start_without_a_log_leaves_the_real_directory_valid() {
 #[test]
 fn backup_is_admitted_only_if_all_members_have_forgotten_their_starts() {
     let (mut gates, directories, backup) = cluster_with_backup_of_m3();
+    close(&mut gates);
     let forget = |directory: &TempDir| std::fs::remove_file(directory.path().join("starts.json")).unwrap();
     forget(&backup);
     gates[2] = start(2, 3, &backup, 10_000).unwrap();
@@ -336,4 +353,87 @@ fn standalone_directory_joins_a_cluster_only_if_the_lab_had_such_replicas() {
 
         assert_eq!(opened.is_ok(), accepts_standalone_directory, "{opened:?}");
     }
+}
+
+/// Lets the process of `gate` write to its log, and runs the gate's save to its end.
+fn write_and_save(gate: &mut Gate) {
+    gate.observe(&[Write::Append { entry: vec![1] }]);
+    gate.synced();
+    let first_us = gate.wakes_at_us().expect("a save should be due");
+    gate.wake(first_us);
+    gate.close();
+}
+
+#[test]
+fn copy_of_a_running_member_is_refused_once_its_log_has_grown() {
+    let (mut gates, directories) = cluster(3);
+    let backup = back_up(&directories[2]);
+    write_and_save(&mut gates[2]);
+    exchange(&mut gates).unwrap();
+
+    gates[2] = start(2, 3, &backup, 5_000).unwrap();
+
+    assert_is_stale(exchange(&mut gates));
+}
+
+#[test]
+fn member_that_cannot_save_its_count_announces_nothing_and_is_admitted_later() {
+    let (mut gates, directories) = cluster(3);
+    let obstacle = directories[2].path().join("starts.json.next");
+    std::fs::create_dir(&obstacle).unwrap();
+
+    write_and_save(&mut gates[2]);
+
+    assert_eq!(gates[2].next_outgoing(), None);
+    std::fs::remove_dir(obstacle).unwrap();
+    gates[2] = start(2, 3, &directories[2], 5_000).unwrap();
+    exchange(&mut gates).unwrap();
+}
+
+#[test]
+fn backup_that_is_restored_before_the_member_stops_keeps_its_history() {
+    let (mut gates, directories) = cluster(3);
+    let backup = back_up(&directories[2]);
+    gates[2] = start(2, 3, &directories[2], 5_000).unwrap();
+    exchange(&mut gates).unwrap();
+
+    std::fs::copy(backup.path().join("starts.json"), directories[2].path().join("starts.json")).unwrap();
+    write_and_save(&mut gates[2]);
+
+    gates[2] = start(2, 3, &directories[2], 10_000).unwrap();
+    assert_is_stale(exchange(&mut gates));
+}
+
+#[test]
+fn member_that_is_no_replica_needs_no_announcement() {
+    let (gates, directories) = cluster(1);
+    let membership = gates[0].membership.clone().map(|all| all.with_replicas(|node| node != NodeId(2)));
+    let mut gate = Gate::new(membership, NodeId(0), &gates[0].names);
+    gate.open(directories[0].path(), None, &Contents::default()).unwrap();
+
+    gate.receive(message_of_m3(5_000, 0), 0).unwrap();
+
+    assert_eq!(gate.next_admitted(), Some(message_of_m3(5_000, 0)));
+}
+
+#[test]
+fn contradicted_directory_starts_only_as_a_forced_cluster() {
+    let (mut gates, directories) = cluster(3);
+    let directory = directories[0].path();
+    let panic = std::panic::catch_unwind(|| contradiction::stop_contradicted("the logs differ")).unwrap_err();
+    let mut gate = gates.remove(0);
+    let stopped = gate.fail(simnet_core::panics::violation("m1", &*panic).into()).to_string();
+    assert!(stopped.contains("is contradicted, because the logs differ. It may"), "{stopped}");
+
+    std::fs::remove_file(directory.join("starts.json")).unwrap();
+    assert_eq!(start(0, 3, &directories[0], 5_000).unwrap_err().to_string(), stopped);
+
+    let membership = gate.membership.clone().map(|membership| membership.with_new_identity_if(|_| true));
+    let mut forced = Gate::new(membership, gate.me, &gate.names);
+    let mut contents = Contents::default();
+    contents.apply(Write::Append { entry: vec![1] });
+    forced.open(directory, None, &contents).unwrap();
+    forced.start(5_000, || Ok(None)).unwrap();
+    drop(forced);
+    start(0, 3, &directories[0], 10_000).unwrap();
 }

@@ -1,0 +1,35 @@
+//! What an announcement says about the directories of its sender and its receiver.
+//!
+//! Each version of the encoding appends its fields to those of the previous one, and a reader ignores the bytes after
+//! the versions that it knows. Members therefore keep checking each other while a cluster is being upgraded.
+
+use super::history::{History, Seen};
+use super::version_1::{HistoryV1, SeenV1};
+
+/// The end of an announcement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Postscript {
+    /// The sender's history.
+    pub history: History,
+    /// Whether the sender has written a log, to a directory or to memory.
+    pub has_log: bool,
+    /// What the sender knows about the receiver's directories.
+    pub seen: Seen,
+}
+
+impl Postscript {
+    /// Appends the encoding to `bytes`.
+    pub fn append_to(&self, bytes: Vec<u8>) -> Vec<u8> {
+        let version_1 = (HistoryV1::from(&self.history), self.has_log, SeenV1::from(&self.seen));
+        let version_2 = (&self.history, &self.seen);
+        postcard::to_extend(&(version_1, version_2), bytes).expect("a postscript is plain data")
+    }
+
+    /// Decodes a postscript of any version.
+    pub fn decode(bytes: &[u8]) -> postcard::Result<Self> {
+        let ((history, has_log, seen), rest) = postcard::take_from_bytes::<(HistoryV1, bool, SeenV1)>(bytes)?;
+        let (history, seen) =
+            if rest.is_empty() { (history.into(), seen.into()) } else { postcard::from_bytes(rest)? };
+        Ok(Postscript { history, has_log, seen })
+    }
+}

@@ -37,6 +37,7 @@
 //! | [`rejoin`] | starting with an empty disk |
 //! | `deployment` | the state that only a deployed service needs |
 //! | `stale_disk`, `disk_full` | a disk that was restored from a backup, or is full |
+//! | `contradiction` | committed entries that a leader lacks |
 //! | [`sessions`] | client sessions, which filter duplicate commands |
 //! | `at_least_once` | idempotent commands, which need no client session |
 //! | `overload` | admission control for writes |
@@ -59,6 +60,7 @@ pub mod client;
 pub mod commit;
 mod compaction;
 pub mod config;
+mod contradiction;
 mod deployment;
 pub mod disk;
 mod disk_full;

@@ -203,7 +203,9 @@ impl<S: StateMachine> Member<S> {
 
     /// Recovers the persistent state, and starts as a follower.
     pub fn start(&mut self, ctx: &mut Ctx<'_, S>) {
+        let stored_commit = Self::read_commit(ctx);
         let Recovered { is_empty, was_alone } = self.recover(ctx);
+        self.restore_commit(stored_commit);
         if self.deployment.reports_last_entry && self.log.last().index > 0 {
             ctx.output(Output::Noticed(Notice::LastEntry(self.log.last())));
         }
@@ -246,8 +248,10 @@ impl<S: StateMachine> Member<S> {
     /// Dispatches a message to its handler.
     pub fn receive(&mut self, from: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
         let Some(message) = self.filter_while_joining(from, message, ctx) else { return };
+        self.check_for_contradiction(&message);
         self.dispatch_message(from, message, ctx);
         self.admit_writes(ctx);
+        self.store_commit(ctx);
     }
 
     fn dispatch_message(&mut self, from: NodeId, message: Message<S>, ctx: &mut Ctx<'_, S>) {
@@ -309,6 +313,7 @@ impl<S: StateMachine> Member<S> {
             Timer::Retry => {}
         }
         self.admit_writes(ctx);
+        self.store_commit(ctx);
     }
 
     /// Handles a client's request.

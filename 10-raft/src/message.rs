@@ -328,6 +328,13 @@ pub struct Status {
     pub config: Config,
 }
 
+impl Status {
+    /// Returns whether the member has taken part in a cluster, or has received entries from one.
+    pub fn has_data(&self) -> bool {
+        self.term > 0 || self.last.index > 0
+    }
+}
+
 impl<S: StateMachine> simnet::Message for Message<S> {
     fn name(&self) -> &'static str {
         match self {

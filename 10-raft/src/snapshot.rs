@@ -30,7 +30,8 @@ impl<S: StateMachine> Member<S> {
         let term = self.log.term_at(self.commit).expect("the last committed entry is in the log");
         let (_, config) = self.log.config_at(self.commit);
         let last = Position { term, index: self.commit };
-        self.image = Arc::new(Image { last, bytes: disk::seal(&config, &self.service) });
+        let bytes = self.append_terms(disk::seal(&config, &self.service));
+        self.image = Arc::new(Image { last, bytes });
 
         let new_base = self.log.before_last(self.commit, self.pace.keep, MAX_GROWTH_BYTES);
         self.log.compact(new_base);
@@ -131,6 +132,7 @@ impl<S: StateMachine> Member<S> {
         }
 
         let (_, bytes) = self.incoming.take().unwrap_or_default();
+        self.check_terms_of_snapshot(&bytes);
         self.install(Image { last, bytes }, ctx);
         self.kept = self.log.bytes();
         let result = Appended::Matches(last.index);

@@ -9,13 +9,14 @@
 
 use crate::front::wire;
 use crate::member::{MAX_COMMAND_BYTES, encoded_size};
-use crate::message::{Ask, Change, Refusal, Reply};
+use crate::message::{Ask, Change, Refusal, Reply, names};
 use crate::overload::MAX_WAIT;
 use crate::sessions::Serial;
 use crate::store::{Command, Response, Store};
 use simnet::local::address::remote_advice;
 use simnet::local::peers::Host;
 use simnet::{NodeId, StateMachine};
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
@@ -80,12 +81,22 @@ pub struct Remote {
     session: Option<u64>,
     /// The sequence number of the last write command.
     number: u64,
+    /// The members that have replied that they have no data, or `None` once a member has had data.
+    empty_members: Option<BTreeSet<NodeId>>,
 }
 
 impl Remote {
     /// Creates a client for the members with these client addresses. Each request fails after `timeout`.
     pub fn new(members: Vec<Host>, timeout: Duration) -> Self {
-        Remote { members, timeout, target: 0, connection: None, session: None, number: 0 }
+        Remote {
+            members,
+            timeout,
+            target: 0,
+            connection: None,
+            session: None,
+            number: 0,
+            empty_members: Some(BTreeSet::new()),
+        }
     }
 
     /// Sends the next request to the member with this index, which wraps around after the last member.
@@ -223,11 +234,17 @@ impl Remote {
                 Ok(Reply::NotLeader { leader: Some(leader) }) if leader.index() != self.target => {
                     self.turn_to(leader.index());
                 }
-                Ok(Reply::NotLeader { .. }) => self.turn_to(self.target + 1),
+                Ok(Reply::NotLeader { .. }) => {
+                    self.ask_for_data();
+                    self.turn_to(self.target + 1);
+                }
                 // Try again only if there is time to wait for admission, and then for the commit.
                 Ok(Reply::Refused(Refusal::Overloaded)) if Instant::now() + 2 * MAX_WAIT <= until => {}
                 Ok(reply) => return Ok(reply),
                 Err(error) => {
+                    if let Some(empty) = &mut self.empty_members {
+                        empty.remove(&NodeId(self.target as u32));
+                    }
                     if is_timeout(&error) {
                         timeouts += 1;
                     }
@@ -243,10 +260,33 @@ impl Remote {
                 std::thread::sleep(RETRY_PAUSE);
             }
         }
-        Err(format!(
-            "no answer within {:?}; {last_failure}. Is a majority of the members running?",
-            self.timeout
-        ))
+        Err(format!("no answer within {:?}; {last_failure}. {}", self.timeout, self.advice()))
+    }
+
+    /// Asks the current member, which knows no leader, whether it has data. One such member ends these questions.
+    fn ask_for_data(&mut self) {
+        if self.empty_members.is_none() {
+            return;
+        }
+        let Ok(Reply::Status(status)) = self.attempt(&Ask::Status) else { return };
+        if status.has_data() {
+            self.empty_members = None;
+        } else if let Some(empty) = &mut self.empty_members {
+            empty.insert(NodeId(self.target as u32));
+        }
+    }
+
+    /// Returns what to do about a cluster without a leader.
+    fn advice(&self) -> String {
+        let listed: BTreeSet<NodeId> = (0..self.members.len() as u32).map(NodeId).collect();
+        match &self.empty_members {
+            Some(empty) if !empty.is_empty() && *empty != listed => format!(
+                "The cluster waits for its first start: there is no data on {}, and no reply from {}. A new cluster needs all initial members, and a majority of the list; next: start the missing members",
+                names(empty),
+                names(&(&listed - empty))
+            ),
+            _ => "Is a majority of the members running?".to_string(),
+        }
     }
 
     /// Sends a request once to the current member, whether or not it is the leader.

@@ -107,3 +107,19 @@ fn server_keeps_its_data_unless_it_is_told_otherwise() {
         assert_eq!(directory.join("raft-m1-7101").exists(), kept > 0, "{flags:?}");
     }
 }
+
+#[test]
+fn shell_names_the_member_that_a_new_cluster_waits_for() {
+    let mut cluster = Cluster::new("serve");
+    for member in 0..2 {
+        cluster.run(member, &[]);
+    }
+    for member in 0..2 {
+        cluster.wait_for_log(member, "waits and starts no cluster");
+    }
+
+    let (_, printed) = cluster.shell(&["--timeout", "1", "-c", "key"]);
+
+    assert!(printed.contains("waits for its first start: there is no data on m1"), "{printed}");
+    assert!(printed.contains("m3. A new cluster needs all initial members"), "{printed}");
+}

@@ -5,6 +5,7 @@
 mod harness;
 
 mod clients;
+mod contradiction;
 mod corruption;
 mod ensemble;
 mod ensemble_overload;
@@ -25,6 +26,8 @@ mod state_machine_check;
 mod storms;
 
 // These tests run real processes on their own loopback addresses, which only Linux provides by default.
+#[cfg(target_os = "linux")]
+mod backups;
 #[cfg(target_os = "linux")]
 mod cluster;
 #[cfg(target_os = "linux")]

@@ -42,6 +42,10 @@ impl Inspect {
             print_line(format!("discarded: {missing}"))?;
         }
 
+        if let Some(evidence) = inspection.contradiction()? {
+            print_line(format!("contradicted: {evidence}"))?;
+        }
+
         let kept_copy = self.choose_kept_copy(&inspection)?;
         let source = kept_copy.as_ref().unwrap_or(&inspection);
 

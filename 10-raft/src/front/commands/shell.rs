@@ -145,7 +145,7 @@ impl Session {
 fn describe_role(member: NodeId, status: &Status) -> &'static str {
     if status.leader == Some(member) {
         "leader"
-    } else if status.term == 0 && status.last.index == 0 {
+    } else if !status.has_data() {
         "no data"
     } else if status.config.voters.contains(&member) {
         "voter"

@@ -6,6 +6,7 @@
 //! | record `source-view` | the view of an adopted log, if `log_on_disk` | before that log |
 //! | record `starts` | the number of restarts, unless `log_on_disk` | before a recovery |
 //! | records `lives`, `first-epoch` | see [`first_start`](crate::first_start) | before the first message |
+//! | record `committed` | see [`contradiction`](crate::contradiction) | by a server, after it has executed operations |
 //! | checkpoint and log | the log, if `log_on_disk` | before a Prepare or PrepareOk |
 //!
 //! Each entry in the storage's log is a [`Log`] suffix, which replaces everything after its start. Each
@@ -62,6 +63,7 @@ impl<S: StateMachine> Replica<S> {
         let source_view = ctx.storage().read(SOURCE_VIEW).unwrap_or_default();
         let nonce = ctx.storage().read::<u64>(STARTS).unwrap_or(0) + 1;
         self.read_incarnations(record.is_some(), ctx);
+        self.read_commit(ctx);
         if self.settings.log_on_disk {
             self.read_log(ctx);
         }

@@ -35,6 +35,7 @@
 //! | `recovery` | restoring a lost log | §4.3 |
 //! | `durable` | stable storage | |
 //! | [`first_start`] | detecting a lost disk | |
+//! | `contradiction` | committed operations that a new view lacks | |
 //! | [`checkpoint`] | log compaction | §5.1 |
 //! | `reconfiguration` | changing the group | §7 |
 //! | `pacing`, `overload` | large messages, and too many requests, on slow links | |
@@ -49,6 +50,7 @@
 pub mod checkpoint;
 pub mod client;
 pub mod client_table;
+mod contradiction;
 mod durable;
 pub mod first_start;
 pub mod front;

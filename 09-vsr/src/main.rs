@@ -1,5 +1,7 @@
 //! The `vsr` command line. Provided code.
 
+#[path = "front/client.rs"]
+mod client;
 #[path = "front/commands.rs"]
 mod commands;
 
@@ -17,6 +19,6 @@ enum StoreCommand {
 pub(crate) fn main() -> ExitCode {
     vsr::shell().main(|command| match command {
         StoreCommand::Server(args) => commands::serve(args),
-        StoreCommand::Client(args) => commands::ask(args),
+        StoreCommand::Client(args) => client::ask(args),
     })
 }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`gateway`] | requests and replies as lines of JSON over TCP |
 //! | [`session`] | when `vsr client` retransmits a request |
-//! | `commands` | `vsr server` and `vsr client`, compiled into the binary |
+//! | `commands`, `client` | `vsr server` and `vsr client`, compiled into the binary |
 
 pub mod gateway;
 pub mod session;

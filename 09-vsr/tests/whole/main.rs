@@ -4,6 +4,7 @@
 #[path = "../group/mod.rs"]
 mod group;
 
+mod contradiction;
 mod disks;
 mod epochs;
 mod limits;

@@ -64,7 +64,7 @@ pub(crate) fn output(output: &Output, names: &Names) -> Option<String> {
         Output::Refused { publisher, subscriber, policy } => {
             format!("Refused {policy:?} of {} for {}", names.of(publisher), names.of(subscriber))
         }
-        Output::Began | Output::Leads { .. } => return None,
+        Output::Began | Output::Leads { .. } | Output::Noticed(_) => return None,
     })
 }
 

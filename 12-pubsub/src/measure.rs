@@ -55,7 +55,7 @@ impl Measures {
                 Output::Missed { count, .. } => measures.missed += count,
                 Output::Shadowed { count, .. } => measures.shadowed += count,
                 Output::Refused { .. } => measures.refused += 1,
-                Output::Began | Output::Joined { .. } | Output::Leads { .. } => {}
+                Output::Began | Output::Joined { .. } | Output::Leads { .. } | Output::Noticed(_) => {}
             }
         }
         measures.latencies_us.sort_unstable();

@@ -117,6 +117,8 @@ pub enum Output {
         /// The epoch in which the broker leads.
         epoch: u64,
     },
+    /// A server of an ensemble has started with an empty disk, and tells the operator what it waits for.
+    Noticed(String),
 }
 
 /// The role of a node.
@@ -178,6 +180,9 @@ impl Node {
         let answers = ctx.part(Message::Directory, Timer::Directory, |ctx| react(&mut self.directory, ctx));
         for answer in answers {
             self.hear(answer, ctx);
+        }
+        for notice in self.directory.take_notices(ctx.me()) {
+            ctx.output(Output::Noticed(notice));
         }
         self.ask(ctx);
     }

@@ -161,6 +161,7 @@ impl Rules {
             Output::Refused { .. } => coverage.reach(coverage_goal::REFUSED),
             Output::Leads { group, epoch } => self.check_leader(node, *group, *epoch, nodes, coverage)?,
             Output::Began | Output::Joined { .. } | Output::Published { .. } | Output::Shadowed { .. } => {}
+            Output::Noticed(_) => {}
         }
         Ok(())
     }

@@ -41,6 +41,7 @@ use crate::chord;
 use crate::contract::Offer;
 use crate::node::Pace;
 use central::Central;
+use raft::node::Notice;
 use ring::Ring;
 use serde::{Deserialize, Serialize};
 use service::Service;
@@ -206,6 +207,10 @@ pub struct Directory {
     central: Central,
     /// The nodes in the latest `Found` reply for each topic. Only the monitor reads it.
     pub(crate) found: BTreeMap<Name, Vec<NodeId>>,
+    /// The directory's first node, `d1`. The others have the following IDs.
+    first_member: NodeId,
+    /// What the coordination server has yet to tell the operator.
+    notices: Vec<Notice>,
 }
 
 /// The backend that stores the records.
@@ -285,7 +290,21 @@ impl Directory {
         let is_client = !layout.servers().is_empty() && !layout.members.contains(&me);
         let sessions = if is_client { Some(Box::new(Sessions::new(layout.clone()))) } else { None };
         let central = Central::new(layout.members[0], layout.pace.election);
-        Directory { part, service, sessions, central, found: BTreeMap::new() }
+        Directory {
+            part,
+            service,
+            sessions,
+            central,
+            found: BTreeMap::new(),
+            first_member: layout.members[0],
+            notices: Vec::new(),
+        }
+    }
+
+    /// Takes the notices of this node's coordination server, each as a sentence about the node `me`.
+    pub(crate) fn take_notices(&mut self, me: NodeId) -> Vec<String> {
+        let name = |node: NodeId| format!("d{}", node.0 - self.first_member.0 + 1);
+        self.notices.drain(..).map(|notice| format!("{} {}", name(me), notice.describe(name))).collect()
     }
 
     /// Returns the node's Chord component, if the directory is a Chord ring.
@@ -349,7 +368,7 @@ impl Process for Directory {
             Part::Central | Part::Coordination => {}
         }
         if let Some(service) = &mut self.service {
-            service.start(ctx);
+            self.notices.extend(service.start(ctx));
         }
     }
 
@@ -365,7 +384,7 @@ impl Process for Directory {
                 self.central(ctx, |central, ctx| central.receive(from, message, ctx));
             }
             (_, message) => match (&mut self.service, &mut self.sessions, message) {
-                (Some(service), _, message) => service.receive(from, message, ctx),
+                (Some(service), _, message) => self.notices.extend(service.receive(from, message, ctx)),
                 (_, Some(sessions), Message::Service(message)) => sessions.receive(from, *message, ctx),
                 (_, _, message) => ignore(&message, ctx),
             },
@@ -379,7 +398,7 @@ impl Process for Directory {
                 slots.react(ctx, |peer, ctx| peer.alarm(timer, ctx))
             }
             (_, timer) => match (&mut self.service, &mut self.sessions, timer) {
-                (Some(service), _, Timer::Service(timer)) => service.alarm(timer, ctx),
+                (Some(service), _, Timer::Service(timer)) => self.notices.extend(service.alarm(timer, ctx)),
                 (_, Some(sessions), Timer::Session(purpose, timer)) => sessions.alarm(purpose, timer, ctx),
                 (_, Some(sessions), Timer::Lapse) => sessions.lapse(ctx),
                 (_, _, timer) => unreachable!("{timer:?} belongs to another kind of directory"),

@@ -4,6 +4,7 @@
 use super::{Ctx, Layout, Message, Timer};
 use coordination::server::{Server, Settings};
 use raft::ensemble::{self, Replica};
+use raft::node::Notice;
 use raft::{Config, Member, Pace};
 use simnet::{Context, NodeId, Process};
 
@@ -38,29 +39,33 @@ impl Service {
         Service::Member(ensemble::Node::Member(Box::new(Replica::new(member, me, settings))))
     }
 
-    pub(super) fn start(&mut self, ctx: &mut Ctx<'_>) {
+    /// Starts the server. Like the other handlers, it returns the notices for the operator.
+    pub(super) fn start(&mut self, ctx: &mut Ctx<'_>) -> Vec<Notice> {
         match self {
             Service::Alone(server) => run_standalone(ctx, |ctx| server.start(ctx)),
             Service::Member(member) => run_member(ctx, |ctx| member.start(ctx)),
         }
     }
 
-    pub(super) fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) {
+    pub(super) fn receive(&mut self, from: NodeId, message: Message, ctx: &mut Ctx<'_>) -> Vec<Notice> {
         match (self, message) {
             (Service::Alone(server), Message::Service(message)) => {
-                run_standalone(ctx, |ctx| server.receive(from, *message, ctx));
+                run_standalone(ctx, |ctx| server.receive(from, *message, ctx))
             }
             (Service::Member(member), Message::Service(message)) => {
-                run_member(ctx, |ctx| member.receive(from, ensemble::Message::Words(*message), ctx));
+                run_member(ctx, |ctx| member.receive(from, ensemble::Message::Words(*message), ctx))
             }
             (Service::Member(member), Message::Raft(message)) => {
-                run_member(ctx, |ctx| member.receive(from, ensemble::Message::Log(*message), ctx));
+                run_member(ctx, |ctx| member.receive(from, ensemble::Message::Log(*message), ctx))
             }
-            (_, message) => super::ignore(&message, ctx),
+            (_, message) => {
+                super::ignore(&message, ctx);
+                Vec::new()
+            }
         }
     }
 
-    pub(super) fn alarm(&mut self, timer: ensemble::Timer, ctx: &mut Ctx<'_>) {
+    pub(super) fn alarm(&mut self, timer: ensemble::Timer, ctx: &mut Ctx<'_>) -> Vec<Notice> {
         match (self, timer) {
             (Service::Alone(server), ensemble::Timer::Service(timer)) => {
                 run_standalone(ctx, |ctx| server.alarm(timer, ctx))
@@ -71,15 +76,25 @@ impl Service {
     }
 }
 
-fn run_standalone(ctx: &mut Ctx<'_>, react: impl FnOnce(&mut coordination::node::Ctx<'_>)) {
+fn run_standalone(ctx: &mut Ctx<'_>, react: impl FnOnce(&mut coordination::node::Ctx<'_>)) -> Vec<Notice> {
     let timer = |timer| Timer::Service(ensemble::Timer::Service(timer));
     ctx.part(|message| Message::Service(Box::new(message)), timer, react);
+    Vec::new()
 }
 
-fn run_member(ctx: &mut Ctx<'_>, react: impl FnOnce(&mut Context<'_, ensemble::Node>)) {
+fn run_member(ctx: &mut Ctx<'_>, react: impl FnOnce(&mut Context<'_, ensemble::Node>)) -> Vec<Notice> {
     let message = |message| match message {
         ensemble::Message::Words(message) => Message::Service(Box::new(message)),
         ensemble::Message::Log(message) => Message::Raft(Box::new(message)),
     };
-    ctx.part(message, Timer::Service, react);
+    let mut notices = Vec::new();
+    for output in ctx.part(message, Timer::Service, react) {
+        if let ensemble::Output::Noticed(
+            notice @ (Notice::AwaitsReply(_) | Notice::Returns | Notice::Renewed),
+        ) = output
+        {
+            notices.push(notice);
+        }
+    }
+    notices
 }

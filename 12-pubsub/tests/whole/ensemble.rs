@@ -2,6 +2,7 @@
 
 use pubsub::cluster::Roles;
 use pubsub::directory::Kind;
+use pubsub::node::Output;
 use simnet::lab::Setup;
 use simnet::{DiskOutcome, NodeId, Sim};
 use std::time::Duration;
@@ -30,6 +31,8 @@ fn emptied_servers_elect_no_leader_without_the_third() {
     sim.run_for(LONG_TIME);
 
     assert_eq!(count_appends(&sim), appends);
+    let names_d1 = |output: &Output| matches!(output, Output::Noticed(text) if text.starts_with("d2 waits and starts no cluster, because d1 "));
+    assert!(sim.outputs().iter().any(|timed| names_d1(&timed.output)), "d2 should say what it waits for");
     assert!(
         servers.iter().all(|server| roles.is_replica(*server)),
         "the servers check each other's directories"

@@ -9,6 +9,7 @@
 
 use super::command::Admin;
 use super::dispatch::Dispatcher;
+use super::first_start::{FirstStarts, awaits_member};
 use super::identity::Mismatch;
 use super::move_guard::MoveGuard;
 use crate::client::{Client, TaskId};
@@ -39,7 +40,7 @@ pub(super) struct Report {
     balanced: bool,
     groups: Vec<GroupReport>,
     moves: Vec<Move>,
-    /// Why the placement is not getting closer to being balanced, and what to do about it.
+    /// Why the placement is not getting closer to being balanced, or a group has not started, and what to do about it.
     #[serde(default)]
     waiting: Option<String>,
 }
@@ -172,7 +173,9 @@ impl AdminTask {
         }
 
         self.check_space(&dispatcher.moves, now)?;
-        let Some(placement) = self.poll_placement(client, now)? else { return Ok(None) };
+        let Some(placement) = self.poll_placement(client, &dispatcher.first_starts, now)? else {
+            return Ok(None);
+        };
         let change = self.unsent_change(&placement, listed, mismatches)?;
 
         let groups = involved_groups(&placement, change.as_ref());
@@ -184,7 +187,7 @@ impl AdminTask {
                     return Err(format!("{mismatch}{}", advice_to_force(*group, &placement)));
                 }
             }
-            self.send_if_all_have_leaders(change, &placement, client, listed, now)?;
+            self.send_if_all_have_leaders(change, &placement, client, listed, &dispatcher.first_starts, now)?;
             return Ok(None);
         }
         if !self.needed.is_empty() && now < self.since + LEADER_SEARCH_TIME {
@@ -280,7 +283,12 @@ impl AdminTask {
 
     /// Returns the placement that the command needs, or queries the directory for it. After a change, only a
     /// balanced placement will do.
-    fn poll_placement(&mut self, client: &mut Client, now: Time) -> Result<Option<Placement>, String> {
+    fn poll_placement(
+        &mut self,
+        client: &mut Client,
+        first_starts: &FirstStarts,
+        now: Time,
+    ) -> Result<Option<Placement>, String> {
         match &self.request {
             Request::Answered(Response::Refused(why)) => return Err(why.clone()),
             Request::Answered(Response::Placement(placement))
@@ -298,7 +306,7 @@ impl AdminTask {
         }
 
         if self.has_timed_out(now) {
-            return Err(no_leader(GroupId::DIRECTORY, self.timeout));
+            return Err(first_starts.explain(GroupId::DIRECTORY, self.timeout));
         }
         self.send_unless_in_flight(DirectoryCommand::Query, client);
         Ok(None)
@@ -349,12 +357,13 @@ impl AdminTask {
         placement: &Placement,
         client: &mut Client,
         listed: &BTreeSet<GroupId>,
+        first_starts: &FirstStarts,
         now: Time,
     ) -> Result<(), String> {
         match self.needed.first() {
             Some(group) if !listed.contains(group) => Err(unlisted(*group)),
             Some(group) if self.has_timed_out(now) => {
-                let reason = no_leader(*group, self.timeout);
+                let reason = first_starts.explain(*group, self.timeout);
                 Err(format!("nothing was changed, because {reason}{}", advice_to_force(*group, placement)))
             }
             Some(_) => Ok(()),
@@ -375,11 +384,14 @@ impl AdminTask {
     ) -> Report {
         let balanced = placement.is_balanced();
         let waiting = if balanced {
-            None
+            self.needed
+                .iter()
+                .find_map(|group| dispatcher.first_starts.awaited_member(*group))
+                .map(awaits_member)
         } else if let Some(shortage) = dispatcher.moves.shortage() {
             Some(shortage.to_string())
         } else {
-            self.unavailable_group(placement, mismatches)
+            self.unavailable_group(placement, mismatches, &dispatcher.first_starts)
         };
 
         let mut group_reports = Vec::new();
@@ -400,7 +412,12 @@ impl AdminTask {
     }
 
     /// Describes a group without a leader that the moves are waiting for, if there is one.
-    fn unavailable_group(&self, placement: &Placement, mismatches: &Mismatches) -> Option<String> {
+    fn unavailable_group(
+        &self,
+        placement: &Placement,
+        mismatches: &Mismatches,
+        first_starts: &FirstStarts,
+    ) -> Option<String> {
         let group = match placement.pending_moves().next() {
             Some((source, _)) if self.needed.contains(&source) => source,
             Some((_, pending)) if self.needed.contains(&pending.to) => pending.to,
@@ -409,7 +426,7 @@ impl AdminTask {
         };
         let reason = match mismatches.get(&group) {
             Some(mismatch) => mismatch.to_string(),
-            None => no_leader(group, LEADER_SEARCH_TIME),
+            None => first_starts.explain(group, LEADER_SEARCH_TIME),
         };
         Some(format!("moves are waiting, because {reason}{}", advice_to_force(group, placement)))
     }
@@ -481,12 +498,5 @@ pub(super) fn member_names(members: &BTreeSet<NodeId>) -> String {
 pub(super) fn unlisted(GroupId(group): GroupId) -> String {
     format!(
         "the gateway's --nodes list lacks group {group}; next: add its 3 members, and restart the gateway"
-    )
-}
-
-pub(super) fn no_leader(GroupId(group): GroupId, timeout: Duration) -> String {
-    format!(
-        "group {group} has had no leader for {} s; next: run at least 2 of g{group}m1, g{group}m2 and g{group}m3 with `shards serve`, on their own data directories",
-        timeout.as_secs()
     )
 }

@@ -1,6 +1,7 @@
 //! Passes the commands of a gateway's client to the links, and the responses back. On the way, requests for
 //! timestamps go through [`Timestamps`], and those of the mover through the [`MoveGuard`]. Provided code.
 
+use super::first_start::FirstStarts;
 use super::lost_group::Recalls;
 use super::move_guard::MoveGuard;
 use super::timestamps::{Progress, Timestamps};
@@ -16,6 +17,7 @@ pub(super) struct Dispatcher {
     pub timestamps: Timestamps,
     pub moves: MoveGuard,
     pub recalls: Recalls,
+    pub first_starts: FirstStarts,
 }
 
 impl Dispatcher {
@@ -25,6 +27,7 @@ impl Dispatcher {
             timestamps: Timestamps::default(),
             moves: MoveGuard::default(),
             recalls: Recalls::default(),
+            first_starts: FirstStarts::default(),
         }
     }
 

@@ -11,13 +11,14 @@
 //! | `dispatch`, `timestamps` | sending the client's commands, and issuing timestamps from a block |
 //! | `admin`, `move_guard` | adding and removing groups, and moves to full disks |
 //! | `lost_group`, `handover` | removing a lost group without losing data |
-//! | `identity` | detecting a group that has lost all of its data |
+//! | `identity`, `first_start` | detecting a group that has lost all of its data, or has never started |
 //! | `node` | members and gateways as one [`Process`](simnet::Process) |
 //! | [`commands`] | the subcommands |
 
 mod admin;
 pub mod commands;
 mod dispatch;
+mod first_start;
 mod handover;
 mod handshake;
 mod job;

@@ -65,6 +65,8 @@ pub enum Output {
     NoLeader(GroupId),
     /// The gateway refuses to use a group.
     Mismatch(Mismatch),
+    /// The gateway is not ready, because a group waits for this member before its first start.
+    AwaitsMember(NodeId),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]

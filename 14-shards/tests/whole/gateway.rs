@@ -26,6 +26,8 @@ struct Service {
     gateway: Solo<Node>,
     groups: BTreeMap<u32, Identified>,
     down: BTreeSet<u32>,
+    /// The group whose first two members have no data, and whose third is down.
+    new_group: Option<u32>,
     is_full: bool,
     /// Whether the groups execute no step of a move.
     blocks_moves: bool,
@@ -57,6 +59,7 @@ impl Service {
             gateway,
             groups: Default::default(),
             down: Default::default(),
+            new_group: None,
             is_full: false,
             blocks_moves: false,
             loses_group_3_at: |_| false,
@@ -125,6 +128,9 @@ impl Service {
 
     fn deliver(&mut self, Sent { to, message, .. }: Sent<Message>) {
         let (tag, mut request) = match message {
+            Message::Raft(raft::Message::Request { tag, ask }) if self.new_group == Some(group_of(to)) => {
+                return self.reply_without_data(to, tag, &ask);
+            }
             Message::Raft(raft::Message::Request { tag, ask: Ask::DoAtLeastOnce(request) }) => (tag, request),
             Message::Reply { connection, reply } => {
                 let text = String::from_utf8_lossy(&reply).trim_end().replace("\r\n", " ");
@@ -135,8 +141,7 @@ impl Service {
             }
             message => panic!("a gateway must not send {message:?}"),
         };
-        // The 3 gateways have the lowest node ids, and each group has 3 members.
-        let group = to.0 / 3 - 1;
+        let group = group_of(to);
         if let Request::Execute(_, commands) = &mut request {
             for command in commands {
                 if (self.loses_group_3_at)(command) {
@@ -165,6 +170,24 @@ impl Service {
         };
         self.in_flight.extend(self.gateway.receive(to, Message::Raft(raft::Message::Reply { tag, reply })));
     }
+
+    /// Replies as a member of the [`Service::new_group`].
+    fn reply_without_data(&mut self, member: NodeId, tag: u64, ask: &Ask<Identified>) {
+        let reply = match ask {
+            _ if member.0 % 3 == 2 => return,
+            Ask::Status => Reply::Status(
+                raft::Member::<Identified>::new(raft::Config::default(), 3, raft::Pace::default()).status(),
+            ),
+            _ => Reply::NotLeader { leader: None },
+        };
+        self.in_flight
+            .extend(self.gateway.receive(member, Message::Raft(raft::Message::Reply { tag, reply })));
+    }
+}
+
+/// The 3 gateways have the lowest node ids, and each group has 3 members.
+fn group_of(member: NodeId) -> u32 {
+    member.0 / 3 - 1
 }
 
 fn is_withholding(command: &GroupCommand) -> bool {
@@ -286,6 +309,22 @@ fn outage_of_a_group_affects_only_its_keys_and_ends_within_2_seconds() {
     service.down.clear();
     service.run_for(2 * SECOND);
     assert_eq!(service.read(1), ":2");
+}
+
+#[test]
+fn gateway_names_the_member_that_a_new_group_waits_for() {
+    const G2M3: NodeId = NodeId(11);
+    let mut service = Service::new();
+    service.new_group = Some(2);
+    service.restart_gateway();
+
+    service.run_for(3 * TIMEOUT);
+    service.send(0, "SHARDS PLACEMENT");
+    service.run_for(3 * SECOND);
+
+    assert_eq!(service.reports(), [Output::AwaitsMember(G2M3)]);
+    let report = service.read(0);
+    assert!(report.contains("group 2 waits for its first start, because g2m3 has not replied"), "{report}");
 }
 
 #[test]

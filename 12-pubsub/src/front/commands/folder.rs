@@ -8,17 +8,17 @@
 
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
+use simnet::local::cluster::replace_file;
+use simnet::local::folder::create_data_directory;
 use simnet::local::node::unix_us;
-use std::fs::{self, File};
-use std::io::Write;
+use std::ffi::OsString;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The maximum number of brokers.
 pub const MAX_BROKERS: u8 = 9;
 const DEFAULT_BROKERS: u8 = 3;
 const FILE: &str = "cluster.json";
-/// The name under which [`FILE`] is written before it is complete.
-const UNFINISHED_FILE: &str = "cluster.json.new";
 const VERSION: u32 = 1;
 
 /// The contents of `cluster.json`. It has no addresses, so a cluster can move to other ports.
@@ -93,9 +93,11 @@ impl Identity {
         }
 
         let unusable = || format!("cannot use {} as a data directory", dir.display());
-        fs::create_dir_all(dir).with_context(unusable)?;
+        create_data_directory(dir)?;
         let names = fs::read_dir(dir).with_context(unusable)?.flatten().map(|entry| entry.file_name());
-        if let Some(name) = names.filter(|name| name != UNFINISHED_FILE && name != "lost+found").min() {
+        // An interrupted first start can leave an unfinished file, whose name is that of `FILE` with a suffix.
+        let is_foreign = |name: &OsString| !name.to_string_lossy().starts_with(FILE) && name != "lost+found";
+        if let Some(name) = names.filter(is_foreign).min() {
             bail!(
                 "{} contains `{}` but no {FILE}, so `pubsub up` did not create it; next: pass an empty directory as --data",
                 dir.display(),
@@ -103,16 +105,7 @@ impl Identity {
             );
         }
 
-        self.write_atomically(dir).with_context(unusable)?;
+        replace_file(dir, FILE, &serde_json::to_string(&self)?).with_context(unusable)?;
         Ok(self)
-    }
-
-    /// Writes the identity into `dir`, so that a crash leaves either the complete [`FILE`] or none.
-    fn write_atomically(&self, dir: &Path) -> std::io::Result<()> {
-        let mut file = File::create(dir.join(UNFINISHED_FILE))?;
-        writeln!(file, "{}", serde_json::to_string(self)?)?;
-        file.sync_all()?;
-        fs::rename(dir.join(UNFINISHED_FILE), dir.join(FILE))?;
-        File::open(dir)?.sync_all()
     }
 }

@@ -1,7 +1,8 @@
 //! `shards serve`: runs one member or gateway on real sockets. Provided code.
 
 use super::cluster::{ClusterArgs, NODES, find, is_gateway, name};
-use crate::front::admin::{MAX_GATEWAYS, MAX_GROUP, NUMBERING, no_leader, unlisted};
+use crate::front::admin::{MAX_GATEWAYS, MAX_GROUP, NUMBERING, unlisted};
+use crate::front::first_start::{awaits_member, no_leader};
 use crate::front::identity::Request;
 use crate::front::node::{Message, Node, Output};
 use crate::front::{connections, gateway};
@@ -182,6 +183,7 @@ impl Serve {
             Output::NoLeader(group) => {
                 warn(format_args!("{name}: {}", no_leader(*group, self.command_timeout())))
             }
+            Output::AwaitsMember(member) => warn(format_args!("{name}: {}", awaits_member(*member))),
             Output::Mismatch(mismatch) => warn(format_args!("{name}: {mismatch}")),
             Output::Noticed(notice) => warn(format_args!("{name} {}", notice.describe(super::cluster::name))),
         }

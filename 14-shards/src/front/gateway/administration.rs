@@ -84,8 +84,12 @@ impl Gateway {
             self.startup_deadline = None;
             for group in missing {
                 // A mismatch has been reported already.
-                if !self.identities.mismatches.contains_key(&group) {
-                    ctx.output(Output::NoLeader(group));
+                if self.identities.mismatches.contains_key(&group) {
+                    continue;
+                }
+                match self.dispatcher.first_starts.awaited_member(group) {
+                    Some(member) => ctx.output(Output::AwaitsMember(member)),
+                    None => ctx.output(Output::NoLeader(group)),
                 }
             }
         }

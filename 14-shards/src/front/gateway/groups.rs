@@ -12,8 +12,8 @@ use raft::{Ask, Reply};
 use simnet::{NodeId, Time};
 use std::collections::BTreeSet;
 
-/// The tag of a `Register` request. No batch has it, so the links ignore a redirection of that request.
-const REGISTER_TAG: u64 = 0;
+/// The tag of a `Register` or `Status` request. No batch has it, so the links ignore a redirection of that request.
+const UNBATCHED_TAG: u64 = 0;
 
 impl Gateway {
     /// Sends the batches and probes that are due, and returns the time of the links' next timeout.
@@ -35,6 +35,8 @@ impl Gateway {
 
     /// Handles a reply from the member `from`.
     pub(super) fn on_reply(&mut self, from: NodeId, tag: u64, reply: Reply<Identified>, ctx: &mut Ctx<'_>) {
+        self.watch_first_start(from, &reply, ctx);
+
         // The links do not handle identities, so convert the reply to that of a plain batch.
         let reply = match reply {
             Reply::Done(answer) => match self.on_answer(NUMBERING.group(from), answer, ctx) {
@@ -55,6 +57,23 @@ impl Gateway {
         }
     }
 
+    /// Finds out whether the group of the member `from` has ever started, unless that is known.
+    fn watch_first_start(&mut self, from: NodeId, reply: &Reply<Identified>, ctx: &mut Ctx<'_>) {
+        let first_starts = &mut self.dispatcher.first_starts;
+        let group = NUMBERING.group(from);
+        match reply {
+            _ if first_starts.has_started(group) => {}
+            Reply::Status(status) => first_starts.record_status(from, status),
+            Reply::NotLeader { leader: None } => {
+                ctx.send(
+                    from,
+                    Message::Raft(raft::Message::Request { tag: UNBATCHED_TAG, ask: Ask::Status }),
+                );
+            }
+            _ => first_starts.record_leader(group),
+        }
+    }
+
     /// Returns the responses to a batch that `group` has executed. Any other answer is about an identity, and is
     /// handled here.
     fn on_answer(&mut self, group: GroupId, answer: Answer, ctx: &mut Ctx<'_>) -> Option<Vec<Response>> {
@@ -62,7 +81,7 @@ impl Gateway {
             Next::Deliver(responses) => return Some(responses),
             Next::Register(request) => {
                 let leader = self.dispatcher.links.presumed_leader(GroupId::DIRECTORY);
-                send_request(leader, REGISTER_TAG, request, ctx);
+                send_request(leader, UNBATCHED_TAG, request, ctx);
             }
             Next::Resend(group) => self.dispatcher.links.resend(group),
             Next::Report(mismatch) => {

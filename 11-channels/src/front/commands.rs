@@ -223,7 +223,7 @@ impl Console {
     /// Waits for buffer space, and broadcasts `text`.
     async fn broadcast(&self, channel: &str, text: &str) -> Result<(), SendError> {
         loop {
-            match self.node.broadcast(channel, &text) {
+            match self.node.broadcast(channel, &text.to_string()) {
                 Err(SendError::Full) => tokio::time::sleep(BROADCAST_RETRY_DELAY).await,
                 result => return result,
             }

@@ -68,7 +68,7 @@ pub enum SendError {
     /// The node has left or failed.
     #[error("the node has shut down")]
     Closed,
-    /// The message cannot be encoded or is too large, or the sender's settings are invalid.
+    /// The message cannot be encoded and read back, or is too large, or the sender's settings are invalid.
     #[error("the message cannot be sent: {0}")]
     Malformed(String),
 }
@@ -410,7 +410,7 @@ impl Channels {
     /// Opens a sender on `channel`. Its messages wait until the channel has a receiver.
     ///
     /// If the channel's name is too long or the capacity is 0, every send fails.
-    pub fn sender<T: Serialize>(&self, channel: &str, sending: Sending) -> Sender<T> {
+    pub fn sender<T: Serialize + DeserializeOwned>(&self, channel: &str, sending: Sending) -> Sender<T> {
         let number = self.0.next_end();
         let refusal = refusal(channel, sending.capacity);
         if refusal.is_none() {
@@ -447,7 +447,11 @@ impl Channels {
     /// # Errors
     /// Fails if the message is invalid, the node has shut down, or the buffer for outgoing broadcasts is
     /// full.
-    pub fn broadcast<T: Serialize>(&self, channel: &str, message: &T) -> Result<(), SendError> {
+    pub fn broadcast<T: Serialize + DeserializeOwned>(
+        &self,
+        channel: &str,
+        message: &T,
+    ) -> Result<(), SendError> {
         let bytes = encode(message, refusal(channel, 1))?;
         let permit =
             self.0.broadcast_limit.try_acquire(bytes.len() + OVERHEAD).map_err(|_| SendError::Full)?;
@@ -564,9 +568,12 @@ fn dispatch(waiting: &mut Waiting, message: Message) {
     }
 }
 
-/// Encodes a message. Fails if it is too large, or if `refusal` is set, which means that the sender was
-/// opened with an invalid channel name or capacity.
-fn encode<T: Serialize>(message: &T, refusal: Option<String>) -> Result<Vec<u8>, SendError> {
+/// Encodes a message. Fails if it is too large, if a receiver of the same type would discard it, or if `refusal` is set,
+/// which means that the sender was opened with an invalid channel name or capacity.
+fn encode<T: Serialize + DeserializeOwned>(
+    message: &T,
+    refusal: Option<String>,
+) -> Result<Vec<u8>, SendError> {
     if let Some(refusal) = refusal {
         return Err(SendError::Malformed(refusal));
     }
@@ -578,6 +585,12 @@ fn encode<T: Serialize>(message: &T, refusal: Option<String>) -> Result<Vec<u8>,
             bytes.len()
         );
         return Err(SendError::Malformed(why));
+    }
+    if encoding::decode::<T>(&bytes).is_none() {
+        return Err(SendError::Malformed(format!(
+            "its own type `{}` cannot read it back, so a receiver would discard it; next: see \"Message types\" in the appendix of lab 11 for the usual causes",
+            std::any::type_name::<T>()
+        )));
     }
     Ok(bytes)
 }
@@ -603,7 +616,8 @@ impl Drop for SendingEnd {
 ///
 /// A message travels as CBOR, with the names of its fields and variants, so the two ends may order them differently.
 /// `recv` fails unless the receiver's type holds everything that was sent: on an unknown variant, an unknown or missing
-/// field, or a number that does not fit. `send` refuses `Some(None)` and `Some(())`, which would arrive as `None`.
+/// field, or a number that does not fit. `send` refuses a value that its own type cannot read back in that way, and
+/// also `Some(None)` and `Some(())`, which would arrive as `None`.
 ///
 /// No encoding can reveal that a value has changed its meaning, for example its unit, or its position among the
 /// elements of a tuple that have one type. A missing field that is an `Option` or has a default is no error.
@@ -618,7 +632,7 @@ impl<T> Clone for Sender<T> {
     }
 }
 
-impl<T: Serialize> Sender<T> {
+impl<T: Serialize + DeserializeOwned> Sender<T> {
     /// Waits for buffer space, and sends a message. This is cancel safe: if the future is dropped while it
     /// waits, nothing has been sent.
     ///

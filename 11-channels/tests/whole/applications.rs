@@ -26,7 +26,7 @@ fn addresses(count: u16) -> Vec<String> {
 async fn pass<R: Serialize + DeserializeOwned>(
     node: &Channels,
     channel: &str,
-    message: impl Serialize,
+    message: impl Serialize + DeserializeOwned,
 ) -> Result<R, RecvError> {
     let sending = Sending { guarantee: Guarantee::AtLeastOnce, ..Sending::default() };
     node.sender(channel, sending).send(&message).await.unwrap();
@@ -76,6 +76,33 @@ async fn encoding_errors_name_their_cause() {
     }
 }
 
+#[tokio::test]
+async fn value_that_its_own_type_cannot_read_back_is_refused() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Tagged {
+        Unit { value: () },
+        Wide { value: u128 },
+    }
+    #[derive(Serialize, Deserialize)]
+    struct WriteOnly {
+        #[serde(skip_deserializing)]
+        total: u32,
+    }
+    let node = Channels::join(0, &addresses(1), Options::default()).await.unwrap();
+
+    let errors = [
+        node.sender("a", Sending::default()).send(&Tagged::Unit { value: () }).await.err(),
+        node.sender("a", Sending::default()).try_send(&Tagged::Wide { value: u128::MAX }).err(),
+        node.broadcast("a", &WriteOnly { total: 1 }).err(),
+    ];
+
+    for error in errors {
+        let error = error.expect("the value should be refused");
+        assert!(error.to_string().contains("cannot read it back"), "{error}");
+    }
+}
+
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Size {
     width: u32,
@@ -96,7 +123,7 @@ async fn plain_messages_are_decoded_by_name() {
     assert_eq!(pass(&node, "a", 21_i32).await, Ok(21_u32));
     assert_eq!(pass(&node, "b", json!({"height": 2, "width": 1})).await, Ok(Size { width: 1, height: 2 }));
     assert_eq!(pass(&node, "c", reordered_job).await, Ok(Job::Sweep { floor: 1, room: 2 }));
-    assert_eq!(pass(&node, "d", "Green").await, Ok(Light::Green));
+    assert_eq!(pass(&node, "d", "Green".to_string()).await, Ok(Light::Green));
 }
 
 #[tokio::test]
@@ -105,10 +132,10 @@ async fn plain_message_may_have_what_json_lacks() {
     let tuple_keys = BTreeMap::from([((1, 2), u128::MAX)]);
     let long_text = "x".repeat(100_000);
 
-    assert_eq!(pass(&node, "a", &tuple_keys).await, Ok(tuple_keys.clone()));
+    assert_eq!(pass(&node, "a", tuple_keys.clone()).await, Ok(tuple_keys.clone()));
     assert_eq!(pass(&node, "b", Some(f64::INFINITY)).await, Ok(Some(f64::INFINITY)));
     assert_eq!(pass(&node, "c", [3, 1, 2]).await, Ok(BTreeSet::from([1, 2, 3])));
-    assert_eq!(pass(&node, "d", &long_text).await, Ok(long_text.clone()));
+    assert_eq!(pass(&node, "d", long_text.clone()).await, Ok(long_text.clone()));
 }
 
 #[tokio::test]
@@ -121,7 +148,7 @@ async fn plain_message_never_arrives_as_another_value() {
         ("a large number", pass::<u8>(&node, "b", 256).await.err()),
         ("a rounded float", pass::<f32>(&node, "c", 0.1_f64).await.err()),
         ("a number as a variant", pass::<Light>(&node, "d", 1).await.err()),
-        ("an unknown variant", pass::<Light>(&node, "e", "Amber").await.err()),
+        ("an unknown variant", pass::<Light>(&node, "e", "Amber".to_string()).await.err()),
         ("a missing field", pass::<Size>(&node, "f", json!({"width": 1})).await.err()),
         (
             "an unknown field",
@@ -132,7 +159,7 @@ async fn plain_message_never_arrives_as_another_value() {
         ("a repeated item in a set", pass::<BTreeSet<u8>>(&node, "m", [5, 5, 7]).await.err()),
         ("a tuple as a struct", pass::<Size>(&node, "j", (1, 2)).await.err()),
         ("JSON as a string", pass::<String>(&node, "k", Json(21)).await.err()),
-        ("a string as JSON", pass::<Json<u32>>(&node, "l", "21").await.err()),
+        ("a string as JSON", pass::<Json<u32>>(&node, "l", "21".to_string()).await.err()),
     ];
 
     for (case, error) in errors {

@@ -84,9 +84,10 @@ pub(crate) enum Why {
     Look(u32),
     /// A STORE of the search with this number, which counts the acknowledgments.
     Store(u32),
-    /// A STORE whose result no search waits for. It either caches a value after a lookup, or hands a value
-    /// over to a newly discovered contact.
+    /// A STORE that caches a value after a lookup. No search waits for its result.
     Gift,
+    /// A STORE that hands the value with this key over to a newly discovered contact.
+    Handover(Id),
     /// A FIND_VALUE that precedes the handover of the value with this key.
     Offer(Id),
     /// A FIND_VALUE of the poll with this number.
@@ -97,8 +98,8 @@ pub(crate) enum Why {
 /// nodes, which reduces the delay from dead nodes, but still accepts the reply.
 const SLOW_DIVISOR: u32 = 2;
 
-/// A node stops handing over its values to a newly discovered contact after this many consecutive STORE
-/// requests have timed out.
+/// A node stops handing over its values to a newly discovered contact after this many timeouts, if no key has been
+/// completed in between.
 const MAX_TRANSFER_TIMEOUTS: u32 = 10;
 
 /// The state of a Kademlia node.
@@ -124,8 +125,8 @@ pub struct Peer {
     /// For each newly discovered contact, by id: the keys whose values this node has yet to send to it,
     /// because the contact should be one of their replicas.
     pub(crate) gifts: BTreeMap<Id, Vec<Id>>,
-    /// For each contact to which this node is handing over values, by id: the number of consecutive STORE
-    /// requests that have timed out.
+    /// For each contact to which this node is handing over values, by id: the number of timeouts since a key was
+    /// last completed.
     transfer_timeouts: BTreeMap<Id, u32>,
     pub(crate) disk: Disk,
     pub(crate) has_joined: bool,
@@ -442,7 +443,8 @@ impl Peer {
 
         match request(rpc) {
             Message::Store { me, key, .. }
-                if why == Why::Gift && self.may_be_old(key, address, ctx.now()) =>
+                if matches!(why, Why::Gift | Why::Handover(_))
+                    && self.may_be_old(key, address, ctx.now()) =>
             {
                 self.await_reply(rpc, id, address, Why::Offer(key), ctx);
                 self.send(address, Message::FindValue { rpc, me, key }, ctx);
@@ -472,22 +474,29 @@ impl Peer {
     /// Hands the value under `key` over to `receiver` if its `answer` shows that it has none, or an older one.
     /// Otherwise continues with the next key.
     fn offer_answered(&mut self, receiver: Contact, key: Id, answer: &Message, ctx: &mut Ctx<'_>) {
-        self.transfer_timeouts.remove(&receiver.id);
         let now = ctx.now();
-        let Some(kept) = self.values.get(key, now).cloned() else { return self.give(receiver, ctx) };
+        let Some(kept) = self.values.get(key, now).cloned() else { return self.key_completed(receiver, ctx) };
         match (answer, receiver.address) {
             (Message::Nodes { .. }, Address::Udp(..)) => {
                 self.hand_over_after_poll(receiver, key, kept.value, ctx)
             }
-            (Message::Nodes { .. }, Address::Node(_)) => self.send_store(receiver, key, kept, Why::Gift, ctx),
+            (Message::Nodes { .. }, Address::Node(_)) => {
+                self.send_store(receiver, key, kept, Why::Handover(key), ctx)
+            }
             // Only a node of the same cluster reports the real TTL of its value.
             (Message::Found { value, lives, .. }, Address::Node(_))
                 if *value != kept.value && *lives < kept.expires - now =>
             {
-                self.send_store(receiver, key, kept, Why::Gift, ctx);
+                self.send_store(receiver, key, kept, Why::Handover(key), ctx);
             }
-            _ => self.give(receiver, ctx),
+            _ => self.key_completed(receiver, ctx),
         }
+    }
+
+    /// Continues the handover to `receiver`, which needs nothing more for one key.
+    fn key_completed(&mut self, receiver: Contact, ctx: &mut Ctx<'_>) {
+        self.transfer_timeouts.remove(&receiver.id);
+        self.give(receiver, ctx);
     }
 
     /// Sends `receiver` a STORE of `kept`, with its remaining TTL and without any further question.
@@ -539,10 +548,7 @@ impl Peer {
             // A node that is its own bootstrap node has found no network, and must wait for its retry timer.
             Why::Check if !self.has_joined && id != self.id => self.found_network(ctx),
             Why::Check => {}
-            Why::Gift => {
-                self.transfer_timeouts.remove(&id);
-                self.give(Contact { id, address }, ctx);
-            }
+            Why::Gift | Why::Handover(_) => self.key_completed(Contact { id, address }, ctx),
             Why::Offer(key) => self.offer_answered(Contact { id, address }, key, &answer, ctx),
             Why::Poll(number) => self.poll_answered(number, Contact { id, address }, answer, ctx),
             Why::Look(number) => self.learned(number, id, answer, ctx),
@@ -572,21 +578,32 @@ impl Peer {
             Why::Look(number) => self.missed(number, id, ctx),
             Why::Store(number) => self.took(number, false, ctx),
             Why::Check => {}
-            Why::Gift | Why::Offer(_) => self.transfer_timed_out(Contact { id, address }, ctx),
+            Why::Gift => self.transfer_timed_out(Contact { id, address }, None, ctx),
+            Why::Offer(key) | Why::Handover(key) => {
+                self.transfer_timed_out(Contact { id, address }, Some(key), ctx)
+            }
         }
     }
 
     /// Handles a request that timed out while this node was handing over values to the new contact `receiver`.
-    /// The transfer continues with the next key, because a single lost datagram does not mean that the
-    /// receiver is dead.
-    fn transfer_timed_out(&mut self, receiver: Contact, ctx: &mut Ctx<'_>) {
+    /// The transfer continues, and tries `key` again after all others, because a single lost datagram does not mean
+    /// that the receiver is dead.
+    fn transfer_timed_out(&mut self, receiver: Contact, key: Option<Id>, ctx: &mut Ctx<'_>) {
         let timeouts = self.transfer_timeouts.entry(receiver.id).or_default();
         *timeouts += 1;
         if *timeouts >= MAX_TRANSFER_TIMEOUTS {
             self.gifts.remove(&receiver.id);
+        } else if let Some(key) = key {
+            self.gifts.entry(receiver.id).or_default().insert(0, key);
         }
         self.give(receiver, ctx);
-        if !self.gifts.contains_key(&receiver.id) {
+
+        // Keep the count for the requests in flight, whose timeouts would otherwise begin the transfer again.
+        let is_awaited = |request: &PendingRequest| {
+            request.id == Some(receiver.id)
+                && matches!(request.why, Why::Gift | Why::Offer(_) | Why::Handover(_))
+        };
+        if !self.pending.values().any(is_awaited) {
             self.transfer_timeouts.remove(&receiver.id);
         }
     }

@@ -131,7 +131,7 @@ impl Peer {
         };
 
         match (current, newcomer) {
-            (Some(kept), Some(newcomer)) => self.send_store(newcomer, key, kept, Why::Gift, ctx),
+            (Some(kept), Some(newcomer)) => self.send_store(newcomer, key, kept, Why::Handover(key), ctx),
             (None, Some(newcomer)) => self.give(newcomer, ctx),
             (Some(kept), None) => {
                 for contact in respondents {

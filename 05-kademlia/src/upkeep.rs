@@ -222,7 +222,7 @@ impl Peer {
                 let value = kept.value.clone();
                 let lives = kept.expires - now;
                 let store = |rpc| Message::Store { rpc, me, key, value, lives };
-                self.request(Some(newcomer.id), newcomer.address, Why::Gift, store, ctx);
+                self.request(Some(newcomer.id), newcomer.address, Why::Handover(key), store, ctx);
                 return;
             }
         }

@@ -34,11 +34,17 @@ mod key_transfer {
     use kademlia::message::Timer;
     use kademlia::{Id, Message, Value};
     use simnet::NodeId;
-    use std::collections::VecDeque;
+    use std::collections::{BTreeSet, VecDeque};
 
-    /// Introduces a new contact to a node that must transfer 100 values to it, and returns the number of
-    /// `Store`s sent. The nth `Store` is acknowledged only if `arrives(n)`.
-    fn sent_when(arrives: impl Fn(usize) -> bool) -> usize {
+    #[derive(Default)]
+    struct Transfer {
+        stores_sent: usize,
+        keys_arrived: BTreeSet<Id>,
+    }
+
+    /// Introduces a new contact to a node that must transfer 100 values to it, and waits until it has
+    /// finished. The nth `Store` is acknowledged only if `arrives(n)`.
+    fn transfer(arrives: impl Fn(usize) -> bool) -> Transfer {
         let (mut solo, _) = peer(&[], settings());
         for number in 0..100 {
             let rpc = Id::of("store");
@@ -49,18 +55,19 @@ mod key_transfer {
         let newcomer = contact(2, id(&[0x08]));
         let mut sent: VecDeque<_> =
             solo.receive(NodeId(2), Message::Ping { rpc: Id::of("hello"), me: newcomer.id }).into();
-        let mut stores = 0;
+        let mut transfer = Transfer::default();
         loop {
             while let Some(sent_now) = sent.pop_front() {
-                if let Message::Store { rpc, .. } = sent_now.message {
-                    stores += 1;
-                    if arrives(stores) {
+                if let Message::Store { rpc, key, .. } = sent_now.message {
+                    transfer.stores_sent += 1;
+                    if arrives(transfer.stores_sent) {
+                        transfer.keys_arrived.insert(key);
                         sent.extend(solo.receive(NodeId(2), Message::Stored { rpc }));
                     }
                 }
             }
             if !solo.timers().any(|(timer, _)| matches!(timer, Timer::Answer(_))) {
-                return stores;
+                return transfer;
             }
             sent.extend(solo.fire_next_timer().expect("a timer should be running").1);
         }
@@ -68,17 +75,17 @@ mod key_transfer {
 
     #[test]
     fn value_handover_to_a_new_contact_continues_after_lost_datagrams() {
-        assert_eq!(sent_when(|_| true), 100);
+        assert_eq!(transfer(|_| true).stores_sent, 100);
         assert_eq!(
-            sent_when(|number| number % 3 > 0),
+            transfer(|number| number % 3 > 0).keys_arrived.len(),
             100,
-            "every value should be sent although every third Store is lost"
+            "every value should arrive although every third Store is lost"
         );
     }
 
     #[test]
     fn value_handover_is_abandoned_when_the_new_contact_stops_replying() {
-        let sent = sent_when(|number| number <= 20);
+        let sent = transfer(|number| number <= 20).stores_sent;
         assert!((25..40).contains(&sent), "{sent} Stores were sent to a node that died after 20");
     }
 }

@@ -7,6 +7,10 @@ use crate::relay::{Inbound, Rules};
 use futures_util::StreamExt;
 use zeromq::{DealerSocket, RouterSocket, Socket, SocketEvent, SocketRecv, SocketSend};
 
+/// While its queue is full, the broker reads nothing, and so keeps the connections of clients that have left. With this
+/// many, it accepts no further client, so that a server still finds free file descriptors.
+const MAX_DEPARTED_CLIENTS: usize = 32;
+
 /// An event that the broker reports to its caller.
 #[derive(Debug)]
 pub enum Event {
@@ -48,8 +52,9 @@ impl Broker {
         let events = attach::watch(&mut back);
         // A busy server reads nothing, so it must not be disconnected for stalling.
         let no_stall_limit = Rules { stalled: None, ..Rules::default() };
+        let few_departed = Rules { max_departed: Some(MAX_DEPARTED_CLIENTS), ..Rules::default() };
         let proxies = [
-            Inbound::open(clients, &mut front).await?,
+            Inbound::with(clients, &mut front, few_departed).await?,
             Inbound::with(servers, &mut back, no_stall_limit).await?,
         ];
         let [clients_at, servers_at] = proxies.each_ref().map(|proxy| proxy.address.clone());

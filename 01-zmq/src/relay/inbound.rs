@@ -47,6 +47,8 @@ pub struct Visits {
     from: Mutex<BTreeMap<u16, String>>,
     /// The number of peers that disconnected after completing the handshake.
     pub(super) gone: AtomicUsize,
+    /// The number of disconnected peers whose connections to the socket are still open.
+    pub(super) departed: watch::Sender<usize>,
 }
 
 impl Guard for Gate {
@@ -209,7 +211,7 @@ async fn keep_with_kind(
     // Accepting ends when the relay is closed, and also when its handle is dropped.
     let mut ending = closing.clone();
     let end = async { _ = ending.changed().await };
-    serve(listener, end, rules.shares_panics, |peer, from| {
+    serve(listener, end, &rules, |peer, from| {
         let behind = behind.clone();
         let rules = rules.clone();
         let closing = closing.clone();
@@ -373,6 +375,29 @@ pub(super) mod tests {
         tokio::select! {
             received = router.recv() => panic!("the router received an extra request: {received:?}"),
             ended = timeout(TIMEOUT, task) => ended.expect("the relay should close after the last request").unwrap(),
+        }
+    }
+
+    #[tokio::test]
+    async fn next_peer_waits_until_the_socket_has_read_a_departed_one() {
+        let rules = Rules { max_departed: Some(1), ..Rules::default() };
+        let mut departed = rules.visits.departed.subscribe();
+        let (mut router, relay) = listening::<zeromq::RouterSocket>(rules.clone()).await;
+        raw_peer(&relay, "DEALER", UNREAD_FRAMES).await.shutdown().await.unwrap();
+        timeout(TIMEOUT, departed.wait_for(|count| *count == 1)).await.unwrap().unwrap();
+        let (listener, address) = Listener::open(ANY_PORT).await.unwrap();
+        let _next = TcpStream::connect(address.trim_prefix("tcp://")).await.unwrap();
+        let mut accepting = Box::pin(crate::relay::accept(&listener, &rules));
+
+        tokio::select! {
+            biased;
+            _ = &mut accepting => panic!("a peer was accepted although the limit is reached"),
+            () = expect_unread_messages(&mut router) => {}
+        }
+
+        tokio::select! {
+            received = router.recv() => panic!("the router received an extra request: {received:?}"),
+            accepted = timeout(TIMEOUT, accepting) => assert!(accepted.expect("the peer should be accepted").is_ok()),
         }
     }
 

@@ -109,6 +109,9 @@ pub struct Rules {
     /// Whether a panic in one connection's `Guard` stops the whole relay, so that the program sees the panic.
     /// Otherwise it closes only that connection.
     pub shares_panics: bool,
+    /// Accept no peer while this many disconnected ones have messages that the socket has not read. Each of those keeps 2
+    /// file descriptors open. Use `None` for a socket that may never read.
+    pub max_departed: Option<usize>,
     /// Where the relay records its connections.
     pub visits: Arc<inbound::Visits>,
 }
@@ -122,6 +125,7 @@ impl Default for Rules {
             stalled: if is_experiment_node() { None } else { Some(Duration::from_secs(5)) },
             repeats: false,
             shares_panics: false,
+            max_departed: None,
             visits: Arc::default(),
         }
     }
@@ -139,11 +143,11 @@ async fn closed(closing: &mut watch::Receiver<bool>) {
 async fn serve<F: Future<Output = ()> + Send + 'static>(
     listener: Listener,
     end: impl Future<Output = ()>,
-    shares_panics: bool,
+    rules: &Rules,
     mut handle: impl FnMut(Box<dyn Wire>, String) -> F,
 ) {
     let propagate_panic = |ended: Result<(), JoinError>| match ended {
-        Err(error) if shares_panics && error.is_panic() => resume_unwind(error.into_panic()),
+        Err(error) if rules.shares_panics && error.is_panic() => resume_unwind(error.into_panic()),
         _ => {}
     };
     let mut connections = JoinSet::new();
@@ -153,7 +157,7 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
         tokio::select! {
             () = &mut end => break,
             Some(ended) = connections.join_next() => propagate_panic(ended),
-            accepted = listener.accept() => match accepted {
+            accepted = accept(&listener, rules) => match accepted {
                 Ok((wire, from)) => _ = connections.spawn(handle(wire, from)),
                 // For example, too many open files, which takes a while to clear.
                 Err(error) => {
@@ -170,6 +174,15 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     while let Some(ended) = connections.join_next().await {
         propagate_panic(ended);
     }
+}
+
+/// Accepts a peer once [`Rules::max_departed`] permits that. Until then, peers wait in the listener's backlog.
+async fn accept(listener: &Listener, rules: &Rules) -> io::Result<(Box<dyn Wire>, String)> {
+    if let Some(max) = rules.max_departed {
+        // This cannot fail, because `rules` holds the sender.
+        let _ = rules.visits.departed.subscribe().wait_for(|departed| *departed < max).await;
+    }
+    listener.accept().await
 }
 
 /// The kind of socket that a relay serves. It determines how the relay closes after the peer has disconnected.
@@ -234,11 +247,13 @@ async fn relay(
         }
         sleep(if goodbye.is_empty() { CLOSE_TIMEOUT } else { GOODBYE_TIMEOUT }).await;
     };
+    rules.visits.departed.send_modify(|departed| *departed += 1);
     tokio::select! {
         biased;
         _ = close_socket(socket, &last_bytes, kind) => {}
         () = give_up => {}
     }
+    rules.visits.departed.send_modify(|departed| *departed -= 1);
 }
 
 /// Sends `last_bytes` and the end of the stream to the socket, and waits for its reaction.

@@ -175,7 +175,7 @@ async fn keep_for(
     };
 
     let mut first = Some(first);
-    serve(listener, end, rules.shares_panics, |socket, _| {
+    serve(listener, end, &rules, |socket, _| {
         let first = first.take();
         let backend = backend.clone();
         let peer = peer.clone();

@@ -86,3 +86,14 @@ impl Logger<Node> for Operations {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn correct_negative_answer_is_ok_but_a_rejection_is_not() {
+        assert_eq!(status_of(&Err(Error::NoNode)), Status::Ok);
+        assert_eq!(status_of(&Err(Error::SessionExpired)), Status::Failed);
+    }
+}

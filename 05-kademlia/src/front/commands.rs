@@ -543,3 +543,19 @@ async fn bootstrap(
     dht.stop().await?;
     Ok(ExitCode::SUCCESS)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::NetworkArgs;
+
+    #[test]
+    fn advised_bootstrap_node_is_reachable_from_the_client() {
+        let advice = |host: &str| {
+            let ipaddr = host.to_string();
+            NetworkArgs { debug: false, ipaddr, port: 9000, override_port: None, listen: None }.start_advice()
+        };
+
+        assert!(advice("127.0.0.1").ends_with("bootstrap -c -p 9000"));
+        assert!(advice("h3").contains("bootstrap -c -p 9000 --listen 0.0.0.0"));
+    }
+}

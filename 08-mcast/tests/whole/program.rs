@@ -6,7 +6,9 @@ use mcast::source::{Pace, Source};
 use mcast::{Data, Node, Packet, Timer, Tsi};
 use serde_json::Value;
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{FIVE_MS, assert_latencies, assert_outage, simulate, under_faults};
+use simnet::lab::hand_calculation::{
+    FIVE_MS, Logged, assert_latencies, assert_outage, simulate, under_faults,
+};
 use simnet::{Message, NodeId, Solo};
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -174,6 +176,17 @@ fn measured_repair_counts_once_for_all_receivers() {
     assert_eq!(report.messages["RDATA"].count, 3);
     assert_eq!(report.outcome["repairs"], 1);
     assert_eq!(report.outcome["measures"], serde_json::json!({"delivered": 30, "unrecoverable": 0}));
+}
+
+#[test]
+fn packets_before_a_late_join_have_failed() {
+    // The source sends at 300, 310, … ms, so r1 joins with the sixth packet.
+    let experiment = "roles = { receivers = 1, messages = 10 }\n\
+        faults = [{ fault = 'isolate', node = 'r1', at = '0s', duration = '348ms' }]";
+
+    let run = Logged::of(env!("CARGO_BIN_EXE_mcast"), &format!("{experiment}{FIVE_MS}"), false);
+
+    assert_eq!((run.count("failed"), run.count("ok")), (5, 5));
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::node::Ctx;
 use crate::replica::Replica;
 use crate::view::View;
 use simnet::local::cluster::stop_contradicted;
-use simnet::{StateMachine, Time};
+use simnet::{NodeId, StateMachine, Time};
 use std::borrow::Cow;
 use std::time::Duration;
 
@@ -32,6 +32,8 @@ pub(crate) struct Committed {
     op: u64,
     /// The server's view when it executed that operation. The log of every later view must have all of them.
     view: View,
+    /// Whether the server has restarted with such operations, and has not compared them with another log since.
+    is_uncompared: bool,
     /// Whether the record has changed since it was last synced for its own sake.
     needs_sync: bool,
     /// The earliest time of the next such sync.
@@ -43,6 +45,7 @@ impl<S: StateMachine> Replica<S> {
     pub(crate) fn read_commit(&mut self, ctx: &mut Ctx<'_, S>) {
         if let Some(committed) = &mut self.committed {
             (committed.op, committed.view) = ctx.storage().read(COMMITTED).unwrap_or_default();
+            committed.is_uncompared = committed.op > 0;
         }
     }
 
@@ -64,16 +67,12 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Stops a server if `message` shows that the log of its view, or of a later one, differs from the committed
-    /// operations. Otherwise returns the message to handle, in which a `GetState` also asks for some earlier operations.
-    pub(crate) fn check_for_contradiction(&self, message: Message<S>) -> Message<S> {
+    /// Stops a server if `message` shows that the log of its view, or of a later one, differs from the committed operations.
+    pub(crate) fn check_for_contradiction(&mut self, message: &Message<S>) {
         if self.committed.is_none() {
-            return message;
+            return;
         }
-        match &message {
-            &Message::GetState { view, op } if op >= self.log.start() => {
-                return Message::GetState { view, op: self.log.end(op, self.settings.batch).start() };
-            }
+        match message {
             Message::Prepare { view, op, requests, .. } if *view >= self.view => {
                 self.check_requests(*view, op.saturating_sub(requests.len() as u64), requests);
             }
@@ -81,11 +80,42 @@ impl<S: StateMachine> Replica<S> {
                 if *view >= self.view =>
             {
                 self.check_log(*view, log);
+                if let Some(committed) = &mut self.committed
+                    && std::mem::take(&mut committed.is_uncompared)
+                {
+                    // A reply without new operations would leave the request outstanding.
+                    self.fetching = false;
+                }
             }
             Message::NewState { view, log, .. } if *view >= self.view => self.check_common_part(*view, log),
             _ => {}
         }
-        message
+    }
+
+    /// Returns the message that a server handles in place of `message`, so that logs get compared:
+    ///
+    /// - A `GetState` also asks for some earlier operations.
+    /// - A restarted backup fetches its primary's log before it continues its own, because the others may have started
+    ///   the same view again with other operations. Until then, each `Prepare` or `Commit` is only a heartbeat.
+    pub(crate) fn with_comparison(
+        &mut self,
+        from: NodeId,
+        message: Message<S>,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Message<S> {
+        let Some(committed) = &self.committed else { return message };
+        match message {
+            Message::GetState { view, op } if op >= self.log.start() => {
+                Message::GetState { view, op: self.log.end(op, self.settings.batch).start() }
+            }
+            Message::Prepare { view, .. } | Message::Commit { view, .. }
+                if committed.is_uncompared && view == self.view && self.is_normal() =>
+            {
+                self.fetch_state(from, view, ctx);
+                Message::Commit { view, commit: self.commit }
+            }
+            _ => message,
+        }
     }
 
     /// Returns the suffix for which this replica must have all earlier operations, given the `log` and the `commit` of

@@ -18,7 +18,7 @@ use crate::message::Message;
 use crate::node::Ctx;
 use serde_bytes::Bytes;
 use simnet::local::cluster::stop_contradicted;
-use simnet::{StateMachine, Time};
+use simnet::{NodeId, StateMachine, Time};
 
 /// The storage record that holds the position of the last committed entry.
 const COMMITTED: &str = "committed";
@@ -97,7 +97,7 @@ impl<S: StateMachine> Member<S> {
         match message {
             Message::AppendEntries { term, prev, entries, .. } if *term >= self.term => {
                 self.check_position(*prev);
-                for (index, entry) in (prev.index + 1..=self.last_committed().index).zip(entries) {
+                for (index, entry) in (prev.index + 1..=self.log.last().index).zip(entries) {
                     self.check_entry(index, entry);
                 }
             }
@@ -120,16 +120,38 @@ impl<S: StateMachine> Member<S> {
         }
     }
 
-    /// Stops unless `entry` is the committed entry at `index`. Members that have forgotten their votes can elect a second
-    /// leader for a term, so the position is not enough.
+    /// Stops if `entry` differs from the committed entry at `index`, or from any entry of its term there. Members that have
+    /// forgotten their votes can elect a second leader for a term, so the position is not enough.
     fn check_entry(&self, index: u64, entry: &Entry<S>) {
         let at = Position { term: entry.term, index };
         self.check_position(at);
-        // A command may have fields that are not sent, so only the encodings must be equal.
+        // Equal commands may have different encodings, and fields that are not sent may differ.
         if let Some(own) = self.log.get(index)
+            && own.term == entry.term
+            && own != entry
             && postcard::to_allocvec(own) != postcard::to_allocvec(entry)
         {
             self.stop_at(at);
+        }
+    }
+
+    /// In a server that leads, sends the entry at `index` before a probe that names only its position, unless it has more
+    /// than `max_bytes`. The follower can then tell it from that of another leader of the same term.
+    pub(crate) fn send_for_comparison(
+        &self,
+        to: NodeId,
+        round: u64,
+        index: u64,
+        max_bytes: usize,
+        ctx: &mut Ctx<'_, S>,
+    ) {
+        if self.is_server()
+            && let Some(entry) = self.log.get(index).filter(|entry| entry.size() <= max_bytes)
+            && let Some(term) = self.log.term_at(index - 1)
+        {
+            let prev = Position { term, index: index - 1 };
+            let entries = vec![entry.clone()];
+            ctx.send(to, Message::AppendEntries { term: self.term, round, prev, entries, commit: 0 });
         }
     }
 

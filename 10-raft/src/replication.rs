@@ -120,6 +120,7 @@ impl<S: StateMachine> Member<S> {
         let mut entries = self.log.batch(peer.next, max_entries, max_bytes).to_vec();
         let length = entries.iter().map(Entry::size).sum();
 
+        let is_repeated = matches!(peer.flow, Flow::Probe { asked: true });
         match &mut peer.flow {
             // A message without entries finds where the logs agree just as well, so do not resend large
             // entries with every heartbeat.
@@ -131,8 +132,18 @@ impl<S: StateMachine> Member<S> {
             }
             _ => {}
         }
+        let is_streaming = matches!(peer.flow, Flow::Stream { .. });
+        if !is_streaming {
+            self.send_for_comparison(
+                to,
+                round,
+                index,
+                if is_repeated { MAX_REPEATED_BYTES } else { usize::MAX },
+                ctx,
+            );
+        }
         ctx.send(to, Message::AppendEntries { term: self.term, round, prev, entries, commit: self.commit });
-        matches!(peer.flow, Flow::Stream { .. })
+        is_streaming
     }
 
     /// Handles AppendEntries at a follower (§5.3, Figure 2). The caller has already checked the leader's

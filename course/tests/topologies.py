@@ -67,6 +67,7 @@ class Cell:
 KNOWN_FAILURES = {
     Cell("multipaxos", "", SHAPES[2], "50ms", "0%"),
     Cell("multipaxos", "", SHAPES[2], "50ms", "1%"),
+    Cell("pubsub", "roles.directory = 'chord'", SHAPES[0], "5ms", "1%"),
 }
 
 

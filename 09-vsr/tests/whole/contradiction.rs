@@ -1,7 +1,7 @@
 //! One server, to which the tests send the logs of views that lack its committed operations.
 
 use simnet::lab::Setup;
-use simnet::{DiskOutcome, NodeId, Solo};
+use simnet::{DiskOutcome, Message as _, NodeId, Solo};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -123,16 +123,35 @@ fn checkpoint_must_include_the_committed_operations() {
     }
 }
 
-#[test]
-fn commit_number_survives_a_power_failure() {
+/// Returns a server that has executed the requests of the clients 1 and 2, and has then lost power.
+fn restarted_server() -> Solo<Node> {
     const HEARTBEAT: Duration = Duration::from_millis(50);
     let mut server = server_with([1, 2], 1);
     for _ in 0..30 {
         server.advance(HEARTBEAT);
         server.receive(NodeId(0), Message::Commit { view: VIEW_0, commit: 2 });
     }
-
     server.crash_and_restart(DiskOutcome::LoseUnsynced);
+    server
+}
 
-    assert!(is_contradicted(server, start_view(log([1, 9]))));
+#[test]
+fn commit_number_survives_a_power_failure() {
+    assert!(is_contradicted(restarted_server(), start_view(log([1, 9]))));
+}
+
+#[test]
+fn restarted_backup_compares_its_log_before_it_continues_it() {
+    let prepare = || Message::Prepare { view: VIEW_0, op: 3, requests: requests([3]), commit: 2 };
+    let state = |log| Message::NewState { view: VIEW_0, commit: 2, log, changing: false };
+    let replies = |server: &mut Solo<Node>| {
+        Vec::from_iter(server.receive(NodeId(0), prepare()).iter().map(|sent| sent.message.name()))
+    };
+    let mut server = restarted_server();
+
+    assert_eq!(replies(&mut server), ["GetState"]);
+    server.receive(NodeId(0), state(log([1, 2])));
+    assert_eq!(replies(&mut server), ["PrepareOk"]);
+
+    assert!(is_contradicted(restarted_server(), state(log([1, 9]))));
 }

@@ -35,14 +35,19 @@ fn log_of_leader(terms: &[u64], commit: u64) -> Message<Store> {
     Message::AppendEntries { term, round: 0, prev: Position::default(), entries, commit }
 }
 
+/// Makes `server` the leader of `term`, and returns its first messages as leader to the node [`LEADER`].
+fn elect(server: &mut Solo<Node<Store>>, term: u64) -> Vec<Message<Store>> {
+    server.fire_next_timer();
+    server.receive(LEADER, Message::Vote { term, poll: Poll::Pre, granted: true });
+    let sent = server.receive(LEADER, Message::Vote { term, poll: Poll::Real, granted: true });
+    sent.into_iter().filter(|sent| sent.to == LEADER).map(|sent| sent.message).collect()
+}
+
 /// Returns the snapshot that a server sends as leader, after it has committed entries with these `terms`.
 fn snapshot_of(terms: &[u64]) -> Message<Store> {
     let mut server = server_with(terms);
     let term = terms.last().unwrap() + 1;
-    server.fire_next_timer();
-    for poll in [Poll::Pre, Poll::Real] {
-        server.receive(LEADER, Message::Vote { term, poll, granted: true });
-    }
+    elect(&mut server, term);
 
     let mut sent = server.receive(LEADER, Message::Appended { term, round: 0, result: Appended::Lost(0) });
     let message = sent.pop().expect("the server should answer as leader").message;
@@ -80,6 +85,20 @@ fn second_leader_of_a_term_is_detected() {
     let message = Message::AppendEntries { term: 1, round: 0, prev: Position::default(), entries, commit: 0 };
 
     assert!(is_contradicted(server_with(&[1]), message));
+}
+
+#[test]
+fn later_leader_reveals_an_entry_of_the_second_leader_of_a_term() {
+    for (payload, is_different) in [(Payload::Noop, false), (Payload::Open, true)] {
+        let mut other = server_with(&[1]);
+        let prev = Position { term: 1, index: 1 };
+        let entries = vec![Entry { term: 1, payload }];
+        other.receive(LEADER, Message::AppendEntries { term: 1, round: 0, prev, entries, commit: 2 });
+
+        let first_message = elect(&mut other, 2).remove(0);
+
+        assert_eq!(is_contradicted(server_with(&[1, 1]), first_message), is_different);
+    }
 }
 
 #[test]

@@ -123,11 +123,14 @@ impl<P: Process> Embedded<P> {
         mut self,
         envelopes: mpsc::Receiver<impl Into<Envelope>>,
         requests: mpsc::UnboundedReceiver<P::Message>,
-        send: impl FnMut(NodeId, Envelope),
+        mut send: impl FnMut(NodeId, Envelope),
         notify: impl FnMut(P::Message) -> ControlFlow<()>,
     ) -> Result<(), NodeError> {
-        let ended = self.handle_events(envelopes, requests, send, notify).await;
-        ended.map_err(|error| self.gate.fail(error))
+        let ended = self.handle_events(envelopes, requests, &mut send, notify).await;
+        ended.map_err(|error| self.gate.fail(error))?;
+        self.gate.close();
+        self.flush_gate(&mut send);
+        Ok(())
     }
 
     async fn handle_events(

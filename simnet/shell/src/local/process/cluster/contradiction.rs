@@ -67,7 +67,7 @@ pub(super) fn clear(directory: &Path) -> io::Result<()> {
 
 fn refusal(directory: &Path, evidence: &str) -> io::Error {
     io::Error::other(format!(
-        "the data directory {} is contradicted, because {evidence}. It may have the only copy of acknowledged writes, as when another member was restored from a backup, so this member takes no part; next: stop all members, copy their directories, and follow \"A contradicted directory\" in the lab's appendix. `raft` keeps these writes if you start this member with --force-new-cluster, and the others on empty directories",
+        "the data directory {} is contradicted, because {evidence}. It may have the only copy of acknowledged writes, as when another member was restored from a backup, so this member takes no part; next: stop all members, copy their directories, and follow \"A contradicted directory\" in the lab's appendix, or else in lab 10's, which keeps these writes with --force-new-cluster",
         directory.display()
     ))
 }

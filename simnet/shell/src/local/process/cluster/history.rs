@@ -33,7 +33,7 @@ pub(super) struct Start {
 pub(super) struct History {
     /// The token that identifies the directory and its copies, or [`MEMORY`].
     pub directory: u64,
-    /// Whether the directory had a log before it got that token, so that its past is unknown.
+    /// Whether the directory had a log before it got that token, and has not been accepted by a member with a log since.
     pub is_migrated: bool,
     /// The latest starts, by their numbers.
     pub starts: BTreeMap<u64, Start>,
@@ -100,8 +100,9 @@ impl History {
             return true;
         }
 
-        // The log of `seen` has not grown since the parting. Its further starts may be those of a copy that another
-        // member has refused, so they count only if this directory has done nothing since, apart from its present start.
+        // The log of `seen` has not grown since the parting, so either side may be the copy. For example, a copy is
+        // started once, and only the member that has not seen the original's last start or write remembers that. The
+        // original must then not be refused. So the starts of `seen` count only if this side has nothing but its present one.
         let has_moved_on = self.count() > parting.count || self.last_number() - parting.number > 1;
         seen.last_number() > parting.number && !has_moved_on
     }
@@ -140,7 +141,7 @@ impl Seen {
         }
         match self.history_of(history.directory) {
             Some(seen) => history.is_behind(seen),
-            // A directory that has lost its history, such as a salvaged one, is a copy of one that had it.
+            // A directory that has just lost its history, such as a salvaged one, is a copy of one that had it.
             None => history.is_migrated && !self.histories.is_empty(),
         }
     }

@@ -15,6 +15,8 @@ pub(super) struct Postscript {
     pub has_log: bool,
     /// What the sender knows about the receiver's directories.
     pub seen: Seen,
+    /// Whether the sender's program writes only version 1.
+    pub is_version_1: bool,
 }
 
 impl Postscript {
@@ -28,8 +30,9 @@ impl Postscript {
     /// Decodes a postscript of any version.
     pub fn decode(bytes: &[u8]) -> postcard::Result<Self> {
         let ((history, has_log, seen), rest) = postcard::take_from_bytes::<(HistoryV1, bool, SeenV1)>(bytes)?;
+        let is_version_1 = rest.is_empty();
         let (history, seen) =
-            if rest.is_empty() { (history.into(), seen.into()) } else { postcard::from_bytes(rest)? };
-        Ok(Postscript { history, has_log, seen })
+            if is_version_1 { (history.into(), seen.into()) } else { postcard::from_bytes(rest)? };
+        Ok(Postscript { history, has_log, seen, is_version_1 })
     }
 }

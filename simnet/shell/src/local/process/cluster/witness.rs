@@ -74,16 +74,21 @@ impl Witness {
         let mut history = self.starts.own.clone();
         history.set_count(self.synced_count);
         let seen = self.starts.seen.get(peer).cloned().unwrap_or_default();
-        Postscript { history, has_log: self.has_log, seen }
+        Postscript { history, has_log: self.has_log, seen, is_version_1: false }
     }
 
     /// Takes the postscript of the member `peer`. Returns `None` if it shows that this member's directory is old. The
     /// caller must then save [`Witness::starts`], and stop.
-    pub fn receive(&mut self, peer: &str, postscript: Postscript) -> Option<Received> {
+    pub fn receive(&mut self, peer: &str, mut postscript: Postscript) -> Option<Received> {
         let own = &mut self.starts.own;
         if postscript.seen.shows_old(own) {
             self.starts.stale_for = Some(peer.to_string());
             return None;
+        }
+
+        // From now on, a backup that knows only this member's earlier directory cannot order the two.
+        if postscript.has_log && postscript.history.directory != MEMORY {
+            self.is_unsaved |= std::mem::take(&mut own.is_migrated);
         }
 
         let replaced_before = own.replaces.len();
@@ -102,6 +107,13 @@ impl Witness {
         let verdict = seen.judge(&postscript.history);
         // A start without a log may be a mistake, which must not make the member's real directory old.
         if verdict == Verdict::Current && postscript.has_log {
+            if postscript.is_version_1 {
+                // Such a member records no replaced directories, and its latest one replaces all others.
+                let directories = seen.histories.iter().map(|history| history.directory);
+                let latest = postscript.history.directory;
+                postscript.history.replaces =
+                    directories.filter(|token| ![latest, MEMORY].contains(token)).collect();
+            }
             self.is_unsaved |= seen.remember(postscript.history);
         }
         Some(Received { verdict, must_announce })

@@ -133,6 +133,7 @@ impl Model<'_> {
     fn step(&mut self) {
         let member = self.below(MEMBERS);
         let is_running = self.members[member].run.is_some();
+        // The width of a range is the step's chance in 20.
         match (is_running, self.below(20)) {
             (_, 0) => self.copy(member),
             (_, 1..=6) => self.deliver(),

@@ -29,6 +29,13 @@ fn meet(member: &mut Witness, peer: &mut Witness) -> Option<Verdict> {
     Some(peer.receive("member", member.postscript_for("peer")).unwrap().verdict)
 }
 
+/// Returns what a program of version 1 would announce instead of `postscript`.
+fn in_version_1(postscript: &Postscript) -> Postscript {
+    let version_1: (HistoryV1, bool, SeenV1) =
+        postcard::from_bytes(&postscript.append_to(Vec::new())).unwrap();
+    Postscript::decode(&postcard::to_allocvec(&version_1).unwrap()).unwrap()
+}
+
 fn announced_count(witness: &Witness) -> u64 {
     witness.postscript_for("peer").history.count()
 }
@@ -129,6 +136,37 @@ fn start_of_a_copy_does_not_condemn_the_original() {
 }
 
 #[test]
+fn salvaged_directory_is_refused() {
+    let mut peer = start_empty(1);
+    meet(&mut start_empty(2), &mut peer);
+
+    assert_eq!(meet(&mut start(&Starts::new(3, true), 4), &mut peer), None);
+}
+
+#[test]
+fn backup_does_not_condemn_members_whose_histories_were_all_deleted() {
+    let mut backup = start_empty(1);
+    meet(&mut start_empty(2), &mut backup);
+    let mut member = start(&Starts::new(3, true), 4);
+    meet(&mut member, &mut start(&Starts::new(5, true), 6));
+
+    let mut restarted = start(member.starts(), 7);
+
+    assert_eq!(meet(&mut restarted, &mut start(backup.starts(), 8)), Some(Verdict::Current));
+}
+
+#[test]
+fn disk_that_was_replaced_under_version_1_is_refused() {
+    let mut peer = start_empty(1);
+    let mut member = start_empty(2);
+    meet(&mut member, &mut peer);
+
+    peer.receive("member", in_version_1(&start_empty(3).postscript_for("peer")));
+
+    assert_eq!(meet(&mut start(member.starts(), 4), &mut peer), None);
+}
+
+#[test]
 fn members_of_both_versions_check_each_other() {
     let mut member = start_empty(1);
     let mut peer = start_empty(2);
@@ -137,9 +175,7 @@ fn members_of_both_versions_check_each_other() {
     let mut member = start(member.starts(), 3);
     meet(&mut member, &mut peer);
 
-    let bytes = peer.postscript_for("member").append_to(Vec::new());
-    let version_1: (HistoryV1, bool, SeenV1) = postcard::from_bytes(&bytes).unwrap();
-    let postscript = Postscript::decode(&postcard::to_allocvec(&version_1).unwrap()).unwrap();
+    let postscript = in_version_1(&peer.postscript_for("member"));
 
     assert!(member.receive("peer", postscript.clone()).is_some());
     assert!(start(&backup, 4).receive("peer", postscript).is_none());

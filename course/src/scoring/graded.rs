@@ -9,6 +9,7 @@ use crate::scoring::failure::Failure;
 use crate::scoring::results::LabResults;
 use crate::scoring::{machine, needs, unsafe_code};
 use anyhow::Result;
+use course_run::cargo::Built;
 use course_run::lab::{Lab, Test};
 use course_run::limits::{self, Clock};
 use course_run::show;
@@ -16,6 +17,7 @@ use course_run::workspace::Workspace;
 use state::RunState;
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Specifies which graded tests to run, and with what settings.
@@ -31,6 +33,9 @@ pub struct TestRun<'a> {
     pub target: Option<&'a Path>,
     /// Further flags for Cargo's build of the lab's own package.
     pub cargo_flags: &'a [String],
+    /// Keeps the first successful build for later runs of unchanged sources, which then do not call Cargo. The first
+    /// run must select every test that the later ones do, all in one package, and must have no `early_report`.
+    pub built: Option<&'a OnceLock<Built>>,
     /// Environment variables for the tests, such as `SIMNET_SEEDS`.
     pub variables: Vec<(&'a str, String)>,
     /// Whether the results must be independent of the user's environment. If set, the user's `SIMNET_*`
@@ -179,6 +184,7 @@ impl<'a> TestRun<'a> {
             tests: lab.graded().map(|test| test.name.as_str()).collect(),
             target: None,
             cargo_flags: &[],
+            built: None,
             variables: Vec::new(),
             isolated: false,
             limit: None,
@@ -244,12 +250,20 @@ impl<'a> TestRun<'a> {
             let files = show::grouped(batch.iter().map(|test| (test.file.as_str(), *test)));
             let clock = Clock::start();
             let names = files.iter().map(|(file, _)| *file).collect();
-            let built = self.build(batch[0].package.as_deref(), &names, &state)?;
-            if !built.ok {
-                return Ok(Report::NotBuilt(built.errors));
-            }
+            let own_build = OnceLock::new();
+            let kept = self.built.unwrap_or(&own_build);
+            let built = match kept.get() {
+                Some(built) => built,
+                None => {
+                    let built = self.build(batch[0].package.as_deref(), &names, &state)?;
+                    if !built.ok {
+                        return Ok(Report::NotBuilt(built.errors));
+                    }
+                    kept.get_or_init(|| built)
+                }
+            };
 
-            state.add_build(&built, clock.elapsed());
+            state.add_build(built, clock.elapsed());
             for (file, mut tests) in files {
                 if let Some(early) = self.early_report {
                     tests.sort_by_key(|test| early.before.has_passed(test));

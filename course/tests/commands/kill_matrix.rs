@@ -106,6 +106,24 @@ fn surviving_or_invalid_wrong_solutions_are_errors() {
 
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
+fn only_patches_of_bodies_that_compile_share_a_build() {
+    let course = Fixture::new();
+    let with_step = |id: &str, code: &str| {
+        let text = patch(id, "part_a_counts_every_step").replace("self.steps += 2;", code);
+        course.write(&format!("01-counter/bugs/{}.patch", id.to_lowercase()), &text);
+    };
+    with_step("C2", "self.add_two(); } fn add_two(&mut self) { self.steps += 2;");
+    with_step("C3", "self.steps += two;");
+    with_step("C4", "self.steps += 3;");
+
+    let result = course.course(&["bugs", "01", "--named"]);
+
+    result.expect(1, &["with 2 wrong solutions in one build", "3 of 4 wrong solutions caught"]);
+    assert!(result.stderr.contains("C3 UNEXPECTED: does not compile"), "{}", result.stderr);
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
 fn wrong_solution_that_hangs_is_an_error() {
     let course = Fixture::new();
     let hangs =

@@ -3,12 +3,14 @@
 //! Each wrong solution must be caught by the tests that its header names. The report of which tests catch
 //! which bug is called the kill matrix. Each correct variant must pass every test.
 
+mod bodies;
 pub mod bug;
 mod merge;
 mod model_check;
 pub mod patch;
 pub mod repair;
 mod score;
+mod shared_build;
 pub mod variant;
 
 use crate::feedback::coverage;
@@ -29,6 +31,7 @@ use course_run::workspace::{Workspace, files};
 use course_run::{running, show};
 use score::Screen;
 use serde::Serialize;
+use shared_build::SharedBuild;
 use simnet::lab::result::table;
 use simnet::nearest;
 use simnet::text::{self, warn};
@@ -49,7 +52,7 @@ pub struct Args {
     /// Test only these wrong solutions, variants or generated mutants, such as `S3,A1`
     #[arg(long, value_name = "BUG", value_delimiter = ',')]
     pub only: Vec<String>,
-    /// The number of wrong solutions to test in parallel, each in its own copy of the lab
+    /// The number of wrong solutions to test in parallel
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub jobs: u32,
     /// The timeout for all tests of one wrong solution or variant
@@ -99,6 +102,19 @@ struct Trial {
     /// What a student with this wrong solution would be told, if it is scored.
     #[serde(skip_serializing_if = "Option::is_none")]
     diagnosis: Option<Screen>,
+}
+
+impl Trial {
+    fn of_bug(bug: &Bug) -> Self {
+        Trial { bug: bug.id.clone(), title: bug.title.clone(), ..Trial::default() }
+    }
+
+    /// Completes a trial that began at the start of `clock`.
+    fn timed(mut self, clock: &Clock) -> Self {
+        self.ok = self.problem.is_none() && self.not_run.is_empty();
+        self.millis = clock.elapsed().as_millis() as u64;
+        self
+    }
 }
 
 /// A test that caught a bug.
@@ -191,25 +207,8 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return model_check::run(&lab, &copies, &bugs, args.json);
     }
 
-    let (in_practical, in_parts): (Vec<&Bug>, Vec<&Bug>) =
-        bugs.iter().partition(|bug| bug.is_in_practical(&lab));
-    if variants.iter().any(|variant| !variant.is_in_practical(&lab)) {
-        copies[0].check_solution(&copies[0].all_tests())?;
-    } else if !in_parts.is_empty() {
-        copies[0].check_solution(&copies[0].tests_for(&in_parts))?;
-    }
-    if let Some(variant) = variants.iter().find(|variant| variant.is_in_practical(&lab)) {
-        copies[0].check_solution(&copies[0].tests_for_variant(variant))?;
-    } else if !in_practical.is_empty() {
-        copies[0].check_solution(&copies[0].tests_for(&in_practical))?;
-    }
-
     let clock = Clock::start();
-    let mut trials =
-        running::parallel_map(&copies, &bugs, |copy, bug| copy.try_bug(bug).inspect(print_progress))?;
-    trials.extend(running::parallel_map(&copies, &variants, |copy, variant| {
-        copy.try_variant(variant).inspect(print_progress)
-    })?);
+    let trials = try_all(&copies, &bugs, &variants)?;
 
     if args.json {
         show::out(&format!("{}\n", serde_json::to_string(&trials)?));
@@ -232,6 +231,39 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         return Ok(1);
     }
     Ok(if trials.iter().all(|trial| trial.ok) { 0 } else { 3 })
+}
+
+/// Tests the reference solution, and then `bugs` and `variants`. Returns their trials in that order.
+fn try_all(copies: &[ScratchCopy], bugs: &[Bug], variants: &[Variant]) -> Result<Vec<Trial>> {
+    let first = &copies[0];
+    let mut trials = Vec::new();
+    let mut separate: Vec<&Bug> = bugs.iter().collect();
+    for is_practical in [false, true] {
+        let of_package: Vec<&Bug> =
+            bugs.iter().filter(|bug| bug.is_in_practical(first.lab) == is_practical).collect();
+        let reference =
+            match variants.iter().find(|variant| variant.is_in_practical(first.lab) == is_practical) {
+                Some(variant) => first.tests_for_variant(variant),
+                None if of_package.is_empty() => continue,
+                None => first.tests_for(&of_package),
+            };
+
+        let shared = SharedBuild::new(first, &of_package, &reference)?;
+        let indices: Vec<usize> = (0..shared.bugs.len()).collect();
+        trials.extend(running::parallel_map(copies, &indices, |_, &index| {
+            shared.try_bug(index).inspect(print_progress)
+        })?);
+        separate.retain(|bug| !shared.bugs.contains(bug));
+    }
+
+    trials.extend(running::parallel_map(copies, &separate, |copy, bug| {
+        copy.try_bug(bug).inspect(print_progress)
+    })?);
+    trials.sort_by_key(|trial| patch::natural_order(&trial.bug));
+    trials.extend(running::parallel_map(copies, variants, |copy, variant| {
+        copy.try_variant(variant).inspect(print_progress)
+    })?);
+    Ok(trials)
 }
 
 /// Says how to meet the needs that kept wrong solutions from being tested.
@@ -348,10 +380,10 @@ impl ScratchCopy<'_> {
         TestRun { lab, tests: tests.map(|test| &*test.name).collect(), ..self.all_tests() }
     }
 
-    /// Restores the unpatched files, including the lab's binary only if the selected tests need it.
-    fn write(&self, test_run: &TestRun) -> Result<()> {
+    /// Returns the unpatched files, including the lab's binary only if the selected tests need it.
+    fn tree_for(&self, test_run: &TestRun) -> &Tree {
         let program = test_run.selected().any(|test| self.uses_program.contains(&*test.file));
-        tree::write(&self.root, if program { self.tree } else { self.tree_without_binary })
+        if program { self.tree } else { self.tree_without_binary }
     }
 
     /// Builds the lab's binary. It uses the `dev` profile, because a release build takes longer than it saves
@@ -360,16 +392,12 @@ impl ScratchCopy<'_> {
         Build { root: &self.root, target: Some(&self.target), verbose: false }.program(self.lab, &[])
     }
 
-    /// Checks that the reference solution passes. Otherwise, a failing test would not be evidence of a bug.
-    fn check_solution(&self, test_run: &TestRun) -> Result<()> {
+    /// Runs the reference solution, and fails if one of its tests does. A failing test would then be no evidence of a bug.
+    fn run_reference(&self, test_run: &TestRun) -> Result<Report> {
         let limit = self.limit.max(Duration::from_secs(DEFAULT_LIMIT_SECONDS));
-        let test_run = TestRun { limit: Some(limit), ..test_run.clone() };
-        self.write(&test_run)?;
-        let tests = match test_run.run()? {
-            Report::NotBuilt(errors) => bail!("the reference solution does not compile:\n{errors}"),
-            Report::Ran { tests, .. } => tests,
-        };
-        let failing = failures(&tests, limit);
+        let report = TestRun { limit: Some(limit), ..test_run.clone() }.run()?;
+        let Report::Ran { tests, .. } = &report else { return Ok(report) };
+        let failing = failures(tests, limit);
         if !failing.is_empty() {
             let mut next = format!("cargo course test {}", self.lab.short());
             if let Some(practical) = test_run.lab.sheet.parts.iter().find(|part| part.is_practical()) {
@@ -379,61 +407,74 @@ impl ScratchCopy<'_> {
                 "the reference solution fails its tests, so wrong solutions cannot be tested; next: {next}{failing}"
             );
         }
-        Ok(())
+        Ok(report)
     }
 
+    /// Tests `bug` in a build of its own.
     fn try_bug(&self, bug: &Bug) -> Result<Trial> {
-        let trial = Trial { bug: bug.id.clone(), title: bug.title.clone(), ..Trial::default() };
-        let folder = lab::Folder { path: self.root.join(&self.lab.folder.name), ..self.lab.folder.clone() };
-        let patched = Lab { folder, ..self.lab.clone() };
-        self.try_patch(trial, &bug.path, &self.tests_for(&[bug]), |tests, trial| {
-            trial.diagnosis = Screen::of(self.lab, &patched, bug, tests);
-            judge(bug, tests, trial, self.limit)
-        })
+        let clock = Clock::start();
+        let test_run = self.tests_for(&[bug]);
+        let trial = match self.apply(&bug.path, &test_run)? {
+            Some(problem) => Trial { problem: Some(problem), ..Trial::of_bug(bug) },
+            None => self.test_bug(bug, &test_run)?,
+        };
+        Ok(trial.timed(&clock))
+    }
+
+    /// Judges `test_run`, which executes the code of `bug`.
+    fn test_bug(&self, bug: &Bug, test_run: &TestRun) -> Result<Trial> {
+        let mut trial = Trial::of_bug(bug);
+        trial.problem = match test_run.run().with_context(|| format!("patch {}", bug.id))? {
+            Report::NotBuilt(errors) => Some(format!("does not compile:\n{errors}")),
+            Report::Ran { tests, .. } => {
+                let path = self.root.join(&self.lab.folder.name);
+                let patched =
+                    Lab { folder: lab::Folder { path, ..self.lab.folder.clone() }, ..self.lab.clone() };
+                trial.diagnosis = Screen::of(self.lab, &patched, bug, &tests);
+                judge(bug, &tests, &mut trial, self.limit)
+            }
+        };
+        Ok(trial)
     }
 
     fn try_variant(&self, variant: &Variant) -> Result<Trial> {
-        let Variant { id, title, path, .. } = variant;
-        let trial = Trial { bug: id.clone(), title: title.clone(), variant: true, ..Trial::default() };
-        let test_run = self.tests_for_variant(variant);
-        self.try_patch(trial, path, &test_run, |tests, trial| {
-            let mut unmet = BTreeSet::new();
-            for (test, result) in test_run.selected().zip(tests) {
-                if needs::is_required(test_run.lab, test) {
-                    unmet.extend(result.verdict.unmet_needs().iter().cloned());
-                }
-            }
-            trial.not_run = unmet.into_iter().collect();
-
-            let failing = failures(tests, self.limit);
-            if failing.is_empty() {
-                return None;
-            }
-            Some(format!("a correct variant loses points:{failing}"))
-        })
-    }
-
-    /// Tests the patch at `path`, and completes `trial` with the problem that `judge` finds in the results.
-    fn try_patch(
-        &self,
-        mut trial: Trial,
-        path: &Path,
-        test_run: &TestRun,
-        judge: impl FnOnce(&[Graded], &mut Trial) -> Option<String>,
-    ) -> Result<Trial> {
         let clock = Clock::start();
-        self.write(test_run)?;
-        trial.problem = match patch::apply(path, &self.root, false) {
-            Err(error) => Some(format!("the patch does not apply: {error:#}")),
-            Ok(()) => match test_run.run().with_context(|| format!("patch {}", trial.bug))? {
+        let Variant { id, title, path, .. } = variant;
+        let mut trial = Trial { bug: id.clone(), title: title.clone(), variant: true, ..Trial::default() };
+        let test_run = self.tests_for_variant(variant);
+        trial.problem = match self.apply(path, &test_run)? {
+            Some(problem) => Some(problem),
+            None => match test_run.run().with_context(|| format!("patch {id}"))? {
                 Report::NotBuilt(errors) => Some(format!("does not compile:\n{errors}")),
-                Report::Ran { tests, .. } => judge(&tests, &mut trial),
+                Report::Ran { tests, .. } => judge_variant(&test_run, &tests, &mut trial, self.limit),
             },
         };
-        trial.ok = trial.problem.is_none() && trial.not_run.is_empty();
-        trial.millis = clock.elapsed().as_millis() as u64;
-        Ok(trial)
+        Ok(trial.timed(&clock))
     }
+
+    /// Restores the files for `test_run`, and applies the patch at `path`. Returns the problem if it does not apply.
+    fn apply(&self, path: &Path, test_run: &TestRun) -> Result<Option<String>> {
+        tree::write(&self.root, self.tree_for(test_run))?;
+        let error = patch::apply(path, &self.root, false).err();
+        Ok(error.map(|error| format!("the patch does not apply: {error:#}")))
+    }
+}
+
+/// Records in `trial` the unmet needs of a variant's tests. Returns a description of the problem if it loses points.
+fn judge_variant(test_run: &TestRun, tests: &[Graded], trial: &mut Trial, limit: Duration) -> Option<String> {
+    let mut unmet = BTreeSet::new();
+    for (test, result) in test_run.selected().zip(tests) {
+        if needs::is_required(test_run.lab, test) {
+            unmet.extend(result.verdict.unmet_needs().iter().cloned());
+        }
+    }
+    trial.not_run = unmet.into_iter().collect();
+
+    let failing = failures(tests, limit);
+    if failing.is_empty() {
+        return None;
+    }
+    Some(format!("a correct variant loses points:{failing}"))
 }
 
 /// Returns the tests that the header of `bug` names, and the earlier ones that execute a task that it changes. A student

@@ -30,6 +30,26 @@ pub struct Location {
     pub lines: Range<usize>,
 }
 
+/// A function whose body is chosen at run time.
+pub struct Function {
+    /// The path of its file, relative to the workspace.
+    pub path: String,
+    /// The bytes of its body in the file, including the braces.
+    pub body: Range<usize>,
+    /// The body that runs unless one of `arms` is selected.
+    pub original: String,
+    /// The other bodies. There is at least one.
+    pub arms: Vec<Arm>,
+}
+
+/// A changed body of a function.
+pub struct Arm {
+    /// The value of [`ACTIVE`] that selects it.
+    pub index: usize,
+    /// The body, including the braces.
+    pub code: String,
+}
+
 /// A mutant, and the index that selects it at run time.
 struct IndexedMutant<'a> {
     index: usize,
@@ -50,19 +70,41 @@ pub fn insert(
         }
     }
 
-    let mut locations = Vec::new();
-    for of_file in valid.chunk_by(|a, b| a.mutant.file == b.mutant.file) {
-        let path = lab.file(&format!("src/{}", of_file[0].mutant.file));
-        let (text, lines) = rewrite(tree::text(tree, &path)?, of_file);
-        for (index, lines) in lines {
-            locations.push(Location { index, path: path.clone(), lines });
+    let mut functions = Vec::new();
+    for of_function in valid.chunk_by(|a, b| a.mutant.file == b.mutant.file && a.mutant.body == b.mutant.body)
+    {
+        let Mutant { file, body, .. } = of_function[0].mutant;
+        let path = lab.file(&format!("src/{file}"));
+        let text = tree::text(tree, &path)?;
+        let mut arms = Vec::new();
+        for IndexedMutant { index, mutant } in of_function {
+            let before = &text[body.start..mutant.range.start];
+            let after = &text[mutant.range.end..body.end];
+            arms.push(Arm { index: *index, code: format!("{before}{}{after}", mutant.replacement) });
         }
-        tree.insert(path, text.into());
+        functions.push(Function { path, body: body.clone(), original: with_probes(text, of_function), arms });
+    }
+    insert_functions(tree, &lab.folder.name, &functions, mutants.len())
+}
+
+/// Rewrites `functions` in the sources of the package in the directory `package` of `tree`. Those of one file must be
+/// adjacent and in order, and all indices must be less than `count`.
+pub fn insert_functions(
+    tree: &mut Tree,
+    package: &str,
+    functions: &[Function],
+    count: usize,
+) -> Result<Vec<Location>> {
+    let mut locations = Vec::new();
+    for of_file in functions.chunk_by(|a, b| a.path == b.path) {
+        let path = &of_file[0].path;
+        let text = rewrite(tree::text(tree, path)?, of_file, &mut locations);
+        tree.insert(path.clone(), text.into());
     }
 
     for crate_root in ["src/lib.rs", "src/main.rs"] {
-        if let Some(file) = tree.get_mut(&lab.file(crate_root)) {
-            file.bytes.extend(module(mutants.len()).bytes());
+        if let Some(file) = tree.get_mut(&format!("{package}/{crate_root}")) {
+            file.bytes.extend(module(count).bytes());
         }
     }
     Ok(locations)
@@ -126,40 +168,32 @@ mod course_mutant {{
     )
 }
 
-/// Adds mutants, each with its index, to the text of their file. Returns the new text, and for each index the
-/// 1-based lines that hold the mutant.
-fn rewrite(text: &str, mutants: &[IndexedMutant]) -> (String, Vec<(usize, Range<usize>)>) {
+/// Returns `text`, which is the file of `functions`, with a `match` as the body of each. Adds the place of each arm to
+/// `locations`.
+fn rewrite(text: &str, functions: &[Function], locations: &mut Vec<Location>) -> String {
     let mut output = String::new();
-    let mut lines = Vec::new();
     let mut copied = 0;
-    let line_at_end = |output: &str| output.matches('\n').count() + 1;
-    for function in mutants.chunk_by(|a, b| a.mutant.body == b.mutant.body) {
-        let body = &function[0].mutant.body;
-        let first = function[0].index;
-        let last = function[function.len() - 1].index;
+    for Function { path, body, original, arms } in functions {
+        let indices: Vec<String> = arms.iter().map(|arm| arm.index.to_string()).collect();
         output += &text[copied..body.start];
         // The original comes first, so that it determines the type behind an `impl Trait`.
         output += &format!(
             "{{ #![allow(unused)] match crate::course_mutant::active() {{\n\
-             course_mutant if !matches!(course_mutant, {first}..={last}) => {}\n",
-            with_probes(text, function)
+             course_mutant if !matches!(course_mutant, {}) => {original}\n",
+            indices.join(" | ")
         );
 
-        let mut line = line_at_end(&output);
-        for IndexedMutant { index, mutant } in function {
-            let Mutant { range, replacement, .. } = mutant;
-            let before = &text[body.start..range.start];
-            let after = &text[range.end..body.end];
-            let arm = format!("{index} => {before}{replacement}{after}\n");
-            let end = line + line_at_end(&arm) - 1;
-            lines.push((*index, line..end));
+        let mut line = output.lines().count() + 1;
+        for Arm { index, code } in arms {
+            let end = line + code.lines().count();
+            locations.push(Location { index: *index, path: path.clone(), lines: line..end });
             line = end;
-            output += &arm;
+            output += &format!("{index} => {code}\n");
         }
         output += "_ => unreachable!() } }";
         copied = body.end;
     }
-    (output + &text[copied..], lines)
+    output + &text[copied..]
 }
 
 /// Returns the original body of a function, with the probe of each of its mutants.

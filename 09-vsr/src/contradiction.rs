@@ -111,7 +111,10 @@ impl<S: StateMachine> Replica<S> {
             Message::Prepare { view, .. } | Message::Commit { view, .. }
                 if committed.is_uncompared && view == self.view && self.is_normal() =>
             {
-                self.fetch_state(from, view, ctx);
+                if !self.fetching {
+                    ctx.send(from, Message::GetState { view, op: committed.op });
+                    self.expect_state(ctx);
+                }
                 Message::Commit { view, commit: self.commit }
             }
             _ => message,

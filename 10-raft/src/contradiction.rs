@@ -16,6 +16,7 @@ use crate::log::{Entry, Position};
 use crate::member::Member;
 use crate::message::Message;
 use crate::node::Ctx;
+use crate::replication::MAX_REPEATED_BYTES;
 use serde_bytes::Bytes;
 use simnet::local::cluster::stop_contradicted;
 use simnet::{NodeId, StateMachine, Time};
@@ -89,7 +90,8 @@ impl<S: StateMachine> Member<S> {
         Position { term, index: self.commit }.max(self.deployment.stored_commit.last)
     }
 
-    /// Stops a server if `message` comes from a current leader whose log differs from the committed entries.
+    /// Stops a server if `message` comes from a current leader whose log differs from the committed entries, or has another
+    /// entry at one of its positions.
     pub(crate) fn check_for_contradiction(&self, message: &Message<S>) {
         if !self.is_server() {
             return;
@@ -131,22 +133,18 @@ impl<S: StateMachine> Member<S> {
             && own != entry
             && postcard::to_allocvec(own) != postcard::to_allocvec(entry)
         {
-            self.stop_at(at);
+            stop_contradicted(format_args!(
+                "it has an entry at (term {0}, index {index}), but the leader's log differs there, so term {0} had two leaders",
+                entry.term
+            ));
         }
     }
 
-    /// In a server that leads, sends the entry at `index` before a probe that names only its position, unless it has more
-    /// than `max_bytes`. The follower can then tell it from that of another leader of the same term.
-    pub(crate) fn send_for_comparison(
-        &self,
-        to: NodeId,
-        round: u64,
-        index: u64,
-        max_bytes: usize,
-        ctx: &mut Ctx<'_, S>,
-    ) {
+    /// In a server that leads, sends the entry at `index` before a probe that names only its position. The follower can then
+    /// tell it from that of another leader of the same term. A large entry is left out, because it would delay the probe.
+    pub(crate) fn send_for_comparison(&self, to: NodeId, round: u64, index: u64, ctx: &mut Ctx<'_, S>) {
         if self.is_server()
-            && let Some(entry) = self.log.get(index).filter(|entry| entry.size() <= max_bytes)
+            && let Some(entry) = self.log.get(index).filter(|entry| entry.size() <= MAX_REPEATED_BYTES)
             && let Some(term) = self.log.term_at(index - 1)
         {
             let prev = Position { term, index: index - 1 };

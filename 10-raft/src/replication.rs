@@ -9,7 +9,7 @@ use simnet::{NodeId, StateMachine};
 use std::collections::VecDeque;
 
 /// The size up to which heartbeats repeat the entries of an unanswered probe. The copies for a paused follower pile up.
-const MAX_REPEATED_BYTES: usize = 1 << 10;
+pub(crate) const MAX_REPEATED_BYTES: usize = 1 << 10;
 
 impl<S: StateMachine> Member<S> {
     /// Becomes the leader after winning an election.
@@ -120,7 +120,6 @@ impl<S: StateMachine> Member<S> {
         let mut entries = self.log.batch(peer.next, max_entries, max_bytes).to_vec();
         let length = entries.iter().map(Entry::size).sum();
 
-        let is_repeated = matches!(peer.flow, Flow::Probe { asked: true });
         match &mut peer.flow {
             // A message without entries finds where the logs agree just as well, so do not resend large
             // entries with every heartbeat.
@@ -134,13 +133,7 @@ impl<S: StateMachine> Member<S> {
         }
         let is_streaming = matches!(peer.flow, Flow::Stream { .. });
         if !is_streaming {
-            self.send_for_comparison(
-                to,
-                round,
-                index,
-                if is_repeated { MAX_REPEATED_BYTES } else { usize::MAX },
-                ctx,
-            );
+            self.send_for_comparison(to, round, index, ctx);
         }
         ctx.send(to, Message::AppendEntries { term: self.term, round, prev, entries, commit: self.commit });
         is_streaming

@@ -1,7 +1,8 @@
 //! One server, to which the tests send the logs of views that lack its committed operations.
 
 use simnet::lab::Setup;
-use simnet::{DiskOutcome, Message as _, NodeId, Solo};
+use simnet::solo::Sent;
+use simnet::{DiskOutcome, NodeId, Solo};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -123,10 +124,10 @@ fn checkpoint_must_include_the_committed_operations() {
     }
 }
 
-/// Returns a server that has executed the requests of the clients 1 and 2, and has then lost power.
+/// Returns a server that has logged the requests of the clients 1 to 3, has executed two, and has then lost power.
 fn restarted_server() -> Solo<Node> {
     const HEARTBEAT: Duration = Duration::from_millis(50);
-    let mut server = server_with([1, 2], 1);
+    let mut server = server_with([1, 2, 3], 1);
     for _ in 0..30 {
         server.advance(HEARTBEAT);
         server.receive(NodeId(0), Message::Commit { view: VIEW_0, commit: 2 });
@@ -142,16 +143,15 @@ fn commit_number_survives_a_power_failure() {
 
 #[test]
 fn restarted_backup_compares_its_log_before_it_continues_it() {
-    let prepare = || Message::Prepare { view: VIEW_0, op: 3, requests: requests([3]), commit: 2 };
+    let prepare = || Message::Prepare { view: VIEW_0, op: 4, requests: requests([4]), commit: 2 };
     let state = |log| Message::NewState { view: VIEW_0, commit: 2, log, changing: false };
-    let replies = |server: &mut Solo<Node>| {
-        Vec::from_iter(server.receive(NodeId(0), prepare()).iter().map(|sent| sent.message.name()))
-    };
     let mut server = restarted_server();
 
-    assert_eq!(replies(&mut server), ["GetState"]);
-    server.receive(NodeId(0), state(log([1, 2])));
-    assert_eq!(replies(&mut server), ["PrepareOk"]);
+    let before = server.receive(NodeId(0), prepare());
+    server.receive(NodeId(0), state(log([1, 2, 3])));
+    let after = server.receive(NodeId(0), prepare());
 
+    assert!(matches!(before[..], [Sent { message: Message::GetState { op: 2, .. }, .. }]), "{before:?}");
+    assert!(matches!(after[..], [Sent { message: Message::PrepareOk { op: 4, .. }, .. }]), "{after:?}");
     assert!(is_contradicted(restarted_server(), state(log([1, 9]))));
 }

@@ -63,7 +63,7 @@ fn is_contradicted(mut server: Solo<Node<Store>>, message: Message<Store>) -> bo
 }
 
 #[test]
-fn only_committed_entries_can_be_contradicted() {
+fn later_term_can_replace_only_uncommitted_entries() {
     let with_uncommitted_entry = || {
         let mut server = server_with(&[1, 1]);
         server.receive(LEADER, log_of_leader(&[1, 1, 1], 2));
@@ -85,6 +85,16 @@ fn second_leader_of_a_term_is_detected() {
     let message = Message::AppendEntries { term: 1, round: 0, prev: Position::default(), entries, commit: 0 };
 
     assert!(is_contradicted(server_with(&[1]), message));
+}
+
+#[test]
+fn second_leader_of_a_term_is_detected_by_an_uncommitted_entry_too() {
+    let mut server = server_with(&[1]);
+    server.receive(LEADER, log_of_leader(&[1, 1], 1));
+    let prev = Position { term: 1, index: 1 };
+    let entries = vec![Entry { term: 1, payload: Payload::Open }];
+
+    assert!(is_contradicted(server, Message::AppendEntries { term: 1, round: 0, prev, entries, commit: 0 }));
 }
 
 #[test]

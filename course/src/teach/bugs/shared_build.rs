@@ -65,7 +65,11 @@ impl<'a> SharedBuild<'a> {
                 let path = if practical.is_some() { format!("{package}/{file}") } else { file };
                 invalid.extend(switch::mutant_at(&locations, &path, line).map(|index| switched[index].bug));
             }
-            ensure!(!invalid.is_empty(), "the reference solution does not compile:\n{errors}");
+            ensure!(!switched.is_empty(), "the reference solution does not compile:\n{errors}");
+            if invalid.is_empty() {
+                // Any of the patches can cause an error outside their arms.
+                switched.clear();
+            }
             switched.retain(|switched| !invalid.contains(&switched.bug));
         }
     }

@@ -178,7 +178,7 @@ fn rewrite(text: &str, functions: &[Function], locations: &mut Vec<Location>) ->
         output += &text[copied..body.start];
         // The original comes first, so that it determines the type behind an `impl Trait`.
         output += &format!(
-            "{{ #![allow(unused)] match crate::course_mutant::active() {{\n\
+            "{{ #![allow(unused)] match crate::course_mutant::active() {{ \
              course_mutant if !matches!(course_mutant, {}) => {original}\n",
             indices.join(" | ")
         );

@@ -173,7 +173,8 @@ impl Seen {
         *self != before
     }
 
-    fn history_of(&self, directory: u64) -> Option<&History> {
+    /// Returns the remembered history of `directory`, unless that is unknown or replaced.
+    pub fn history_of(&self, directory: u64) -> Option<&History> {
         self.histories.iter().find(|seen| seen.directory == directory)
     }
 }

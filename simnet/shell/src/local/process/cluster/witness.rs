@@ -105,6 +105,13 @@ impl Witness {
 
         let seen = self.starts.seen.entry(peer.to_string()).or_default();
         let verdict = seen.judge(&postscript.history);
+        if verdict == Verdict::OldCopy
+            && postscript.history.is_migrated
+            && seen.history_of(postscript.history.directory).is_none()
+        {
+            // A member that has never met the peer may accept the directory, which then no longer counts as migrated.
+            self.is_unsaved |= seen.replaced.insert(postscript.history.directory);
+        }
         // A start without a log may be a mistake, which must not make the member's real directory old.
         if verdict == Verdict::Current && postscript.has_log {
             if postscript.is_version_1 {

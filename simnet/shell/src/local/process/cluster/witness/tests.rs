@@ -144,6 +144,18 @@ fn salvaged_directory_is_refused() {
 }
 
 #[test]
+fn salvaged_directory_is_refused_although_a_new_member_accepts_it() {
+    let mut peer = start_empty(1);
+    meet(&mut start_empty(2), &mut peer);
+    let mut salvaged = start(&Starts::new(3, true), 4);
+
+    peer.receive("member", salvaged.postscript_for("peer"));
+    salvaged.receive("spare", start_empty(5).postscript_for("member"));
+
+    assert_eq!(meet(&mut salvaged, &mut peer), None);
+}
+
+#[test]
 fn backup_does_not_condemn_members_whose_histories_were_all_deleted() {
     let mut backup = start_empty(1);
     meet(&mut start_empty(2), &mut backup);

@@ -1,10 +1,11 @@
 """Runs every simulated protocol, without a timer in its file, on Mininet's usual topologies.
 
-`topologies.py sim` tries all cells: 3 shapes, 4 delays and 2 loss rates for each protocol. `topologies.py mininet`
-tries every tenth cell with real processes, and needs Mininet. A second argument names another directory of programs
-than `target/debug`.
+`topologies.py sim` tries all cells: 3 shapes, 4 delays and 2 loss rates for each protocol.
+`topologies.py mininet` tries every tenth cell with real processes, and needs Mininet.
+A second argument names another directory of programs than `target/debug`.
 
-A cell fails if its run does not pass, if an operation fails, or if a transaction aborts although all vote yes.
+A cell fails if its run does not pass, if an operation fails, or if a transaction aborts although all
+vote yes.
 """
 
 import json
@@ -63,7 +64,7 @@ class Cell:
         return f"{self.keys}\ntopology = {{ {self.shape}, delay = '{self.delay}', loss = '{self.loss}' }}\n"
 
 
-# The simulated cells that fail. docs/experiments/timeouts.md explains them.
+# The simulated cells that fail. docs/experiments/timeouts.md describes them.
 KNOWN_FAILURES = {
     Cell("multipaxos", "", SHAPES[2], "50ms", "0%"),
     Cell("multipaxos", "", SHAPES[2], "50ms", "1%"),

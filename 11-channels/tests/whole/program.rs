@@ -44,7 +44,7 @@ fn measured_outage_has_its_known_length() {
 
 #[test]
 fn job_with_an_unknown_outcome_is_not_settled_successfully() {
-    // The only receiver is cut off for good, so its sender never learns the fate of the jobs that it sends next.
+    // The only receiver is cut off for good, so its sender never learns the outcome of the jobs that it sends next.
     let experiment =
         "roles = { receivers = 1, jobs = 30 }\nfaults = [{ fault = 'isolate', node = 'n3', at = '1s' }]";
 

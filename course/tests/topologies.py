@@ -8,6 +8,8 @@ A cell fails if its run does not pass, if an operation fails, or if a transactio
 vote yes.
 """
 
+from __future__ import annotations
+
 import json
 import os
 import subprocess
@@ -60,7 +62,7 @@ class Cell:
     delay: str
     loss: str
 
-    def experiment(self):
+    def experiment(self) -> str:
         return f"{self.keys}\ntopology = {{ {self.shape}, delay = '{self.delay}', loss = '{self.loss}' }}\n"
 
 
@@ -72,7 +74,7 @@ KNOWN_FAILURES = {
 }
 
 
-def problem(cell, world, programs):
+def problem(cell: Cell, world: str, programs: Path) -> str | None:
     """Runs `cell`, and returns what is wrong with the run, or `None`."""
     with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
         file.write(cell.experiment())
@@ -95,7 +97,7 @@ def problem(cell, world, programs):
     return None
 
 
-def main():
+def main() -> None:
     world = sys.argv[1]
     programs = Path(sys.argv[2]) if len(sys.argv) > 2 else ROOT / "target/debug"
     cells = [Cell(*protocol, *links) for protocol in PROTOCOLS for links in product(SHAPES, DELAYS, LOSSES)]

@@ -79,7 +79,7 @@ def problem(cell: Cell, world: str, programs: Path) -> str | None:
     with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
         file.write(cell.experiment())
         file.flush()
-        command = [programs / cell.program, "run", "--on", world, "--json", "--experiment", file.name]
+        command = [str(programs / cell.program), "run", "--on", world, "--json", "--experiment", file.name]
         run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=900, check=False)
     if run.returncode not in (0, 1, 3):
         return f"status {run.returncode}: {run.stderr.strip()}"

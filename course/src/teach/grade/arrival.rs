@@ -7,6 +7,7 @@ use super::gradebook::earlier_uploads::EarlierUploads;
 use super::gradebook::stored;
 use super::hashing::digest;
 use super::platform::account::Attachment;
+use super::scores::not_graded::NotGraded;
 use super::scores::origin::Origin;
 use super::scores::score::{Doubt, FORMAT, SubmissionScore};
 use super::scores::upload_check::{LastSeen, UploadCheck};
@@ -53,23 +54,41 @@ impl<'a> Arrival<'a> {
         };
         let mut check = UploadCheck { is_override: entry.is_override, downloaded, ..UploadCheck::default() };
 
+        let own_dir = entry.earlier_dir.as_ref();
+        let has_own_result = own_dir.is_some_and(|dir| dir.join("marks.json").exists());
+        let dir = if has_own_result { own_dir } else { entry.group_dir.as_ref().or(own_dir) };
+
         let mut earlier = None;
         let mut last_seen = None;
-        if let Some(dir) = &entry.earlier_dir {
+        if let Some(dir) = dir {
             earlier = stored::result_in(dir, selection);
             check.released_points = earlier.as_ref().and_then(SubmissionScore::released_points);
             if let Some(earlier_check) = earlier.as_ref().and_then(|earlier| earlier.upload_check.as_ref()) {
                 last_seen = Some(earlier_check.last_seen());
                 check.downloaded = check.downloaded.or_else(|| earlier_check.downloaded.clone());
-            } else if let Some(downloaded) = &check.downloaded {
+            } else if let (Some(upload), Some(downloaded)) = (&entry.downloaded, &check.downloaded) {
                 let uploads = EarlierUploads::read(dir, earlier.as_ref());
-                last_seen = uploads.last_seen(entry, downloaded, earlier.as_ref());
+                last_seen = uploads.last_seen(upload, downloaded, earlier.as_ref());
             }
+        }
+        // An interrupted run may have replaced the group's result, but not have graded this upload.
+        if !has_own_result
+            && let Some(waiting) = own_dir.and_then(|dir| stored::waiting_check(dir))
+            && waiting.held_against.is_some()
+        {
+            last_seen = waiting.held_against;
+            check.released_points = waiting.released_points;
         }
 
         let upload = entry.upload.clone();
         let attachment = entry.attachment.clone();
         Arrival { upload, earlier, attachment, origin, check, last_seen, selection, given }
+    }
+
+    /// Returns the record that the upload has no score, for this `reason`.
+    pub fn not_graded(&self, reason: String) -> NotGraded {
+        let check = UploadCheck { held_against: self.last_seen.clone(), ..self.check.clone() };
+        NotGraded { upload_check: Some(check), ..NotGraded::new(&self.upload, self.selection, reason) }
     }
 
     /// Reads the upload for a run that has this `setup_digest`. Fails if the machine could not read a file.

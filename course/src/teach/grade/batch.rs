@@ -5,7 +5,6 @@ use super::execution::worker::Worker;
 use super::gradebook::Gradebook;
 use super::isolation::fault;
 use super::results;
-use super::scores::not_graded::NotGraded;
 use super::scores::score::SubmissionScore;
 use super::scores::standard::Standard;
 use super::scores::{regrade, timestamp, unscored};
@@ -77,14 +76,12 @@ impl Batch<'_> {
                     book.insert(score);
                 }
                 Err(error) => {
-                    let record = NotGraded::new(upload, self.selection, fault::reason(&error));
+                    let record = arrival.not_graded(fault::reason(&error));
                     warn(format_args!("{:>12} {}: {} {count}", "Not graded", upload.student, record.reason));
                     // On a full disk, the files of a submission that failed could prevent writing the results.
                     worker.clear()?;
-                    let folder = results::student_dir(self.out, &upload.student);
-                    results::remove_reports(&folder)?;
-                    results::not_graded(&folder, &record)?;
-                    book.insert(record.into_row(self.selection));
+                    results::remove_reports(&results::student_dir(self.out, &upload.student))?;
+                    book.mark_not_graded(record)?;
                 }
             }
 

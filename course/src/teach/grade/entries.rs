@@ -3,16 +3,16 @@
 use super::args::Args;
 use super::arrival::Arrival;
 use super::batch::Batch;
-use super::download::upload::Upload;
 use super::execution::setup::{self, Setup, Starters};
 use super::execution::slot::Slot;
 use super::execution::time_limits;
 use super::execution::unsandboxed::Unsandboxed;
 use super::execution::worker::Worker;
-use super::gradebook::Gradebook;
+use super::gradebook::{Gradebook, WAITING};
 use super::hashing::digest;
 use super::isolation::confine::{Isolation, is_root};
 use super::isolation::kernel;
+use super::scores::not_graded::NotGraded;
 use super::scores::score::{FORMAT, SubmissionScore};
 use super::{class_files, reference};
 use crate::scoring::needs;
@@ -23,6 +23,9 @@ use course_run::lab::Lab;
 use course_run::running;
 use course_run::workspace::Workspace;
 use simnet::text::warn;
+
+/// Why a submission that only the download's index has is not graded.
+const MISSING: &str = "the download's index lists this submission, but its directory is missing";
 
 /// Gives each entry of `book` its result, from the cache or from its tests. Also returns how the tests were run.
 pub fn grade<'a>(
@@ -62,8 +65,8 @@ pub fn grade<'a>(
     running::without_interruption(|| {
         running::set_interruption_note(None);
         book.prepare_results()?;
-        for upload in changed.iter().map(|arrival| &arrival.upload).chain(&missing) {
-            book.mark_waiting(upload)?;
+        for record in changed.iter().map(|arrival| arrival.not_graded(WAITING.to_owned())).chain(missing) {
+            book.mark_not_graded(record)?;
         }
         for score in cached {
             batch.keep(score, &mut book)?;
@@ -107,8 +110,8 @@ struct Work<'a> {
     cached: Vec<SubmissionScore>,
     /// The uploads whose tests have to run.
     changed: Vec<Arrival<'a>>,
-    /// The uploads that only the download's index has.
-    missing: Vec<Upload>,
+    /// The records of the uploads that only the download's index has.
+    missing: Vec<NotGraded>,
 }
 
 /// Reads the upload of each entry of `book`, and changes nothing. `given` has the starter's files.
@@ -122,7 +125,7 @@ fn find_work<'a>(book: &Gradebook<'a>, given: &'a Tree, setup_digest: &str) -> W
             book.entries.len()
         ));
         if entry.upload.files.is_empty() {
-            work.missing.push(entry.upload.clone());
+            work.missing.push(NotGraded::new(&entry.upload, book.selection, MISSING.to_owned()));
             continue;
         }
         let arrival = Arrival::new(entry, book.selection, given);

@@ -235,7 +235,7 @@ fn update_results(args: &Args, workspace: &Workspace) -> Result<u8> {
 
     book.prepare_results()?;
     for record in without_result {
-        results::not_graded(&results::student_dir(&args.out, &record.student), &record)?;
+        book.mark_not_graded(record)?;
     }
     book.accept(&accepted)?;
     finish(

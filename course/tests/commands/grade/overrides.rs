@@ -1,9 +1,11 @@
 //! Tests an assignment as one repeated command: overrides, the check of a changed upload, and results of earlier releases.
 
 use super::{Class, FILE, require_sandbox};
-use crate::fixture::CommandOutput;
+use crate::fixture::{self, CommandOutput};
 use serde_json::Value;
 use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
 
 const GRADES: &str =
     "Student,ID,SIS Login ID,Section,Lab 1 (71)\nPoints Possible,,,,60\nAda,1001,ada1,S,\nBen,1002,ben2,S,\n";
@@ -67,6 +69,13 @@ impl Class {
     }
 }
 
+/// Asserts that a run has left a student without a score, and that its error has these `words`.
+#[track_caller]
+fn expect_error(output: &CommandOutput, words: &str) {
+    let stderr = &output.expect(3, &[]).stderr;
+    assert!(stderr.lines().any(|line| line.starts_with("error: ") && line.contains(words)), "{stderr}");
+}
+
 fn class_with_roster(roster: &str) -> Class {
     require_sandbox();
     let class = Class::new();
@@ -116,7 +125,7 @@ fn changed_upload_is_held_back_if_it_earns_less() {
     class.save_right("class/ben_1002_59_counter.rs");
 
     for _ in 0..2 {
-        class.repeat(&[]).expect(3, &["held back"]);
+        expect_error(&class.repeat(&[]), "and also pass --accept");
         class.expect_export(&["Ben,1002,,60"]);
     }
     class.update(&[]).expect(3, &["held back"]);
@@ -135,12 +144,34 @@ fn override_does_not_hide_a_new_upload() {
     class.expect_export(&["Ada,1001,,10", "Ben,1002,,10"]);
 
     class.save_right("class/ada_1001_59_counter.rs");
-    class.repeat(&[]).expect(3, &["held back"]);
+    expect_error(&class.repeat(&[]), "delete the override before you accept");
     class.update(&["--accept", "1001"]).expect(0, &[]);
 
     class.repeat(&[]).expect(0, &[]);
     class.expect_export(&["Ada,1001,,10", "Ben,1002,,10"]);
     assert_eq!(class.canvas_reports()[0], "ada_1001_59_report.html");
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn deleting_the_override_of_an_absent_student_restores_the_zero() {
+    let class = class_with_roster(GRADES);
+    class.save_right("class/ada_1001_51_counter.rs");
+    class.repeat(&[]).expect(0, &[]);
+    let roster = ["--roster", &class.path("export.csv")];
+
+    class.save_right(BENS_EMAIL);
+    expect_error(&class.update(&roster), "ben2; next: run `grade` with the submissions");
+    class.delete("results/override/ben2");
+    class.update(&roster).expect(0, &[]);
+    class.expect_export(&["Ada,1001,,60", "Ben,1002,,0"]);
+
+    class.save_right(BENS_EMAIL);
+    class.repeat(&[]).expect(0, &[]);
+    class.expect_export(&["Ada,1001,,60", "Ben,1002,,60"]);
+    class.delete("results/override/ben2");
+    class.repeat(&[]).expect(0, &[]);
+    class.expect_export(&["Ada,1001,,60", "Ben,1002,,0"]);
 }
 
 #[test]
@@ -199,6 +230,71 @@ fn group_is_compared_whichever_member_submits() {
 
     class.repeat(&["--accept", "Team_101"]).expect(0, &[]);
     class.expect_export(&["Ada,1001,,1", "Ben,1002,,6"]);
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn interrupted_run_does_not_release_the_first_override_of_a_member() {
+    let class = class_with_roster(GROUPS);
+    class.save_wrong("class/team_101_1001_5001_counter.rs");
+    class.repeat(&[]).expect(0, &[]);
+    let bens_file = "results/override/Ben/counter.rs";
+    class.save(bens_file, &class.solution_with_body("loop { std::thread::park(); }"));
+    class.update(&[]).expect(3, &["not graded"]);
+
+    // The group's result is stored before Ben's test hangs.
+    class.delete("class");
+    class.save_wrong("class/team_101_1001_5009_counter.rs");
+    let [submissions, results] = ["class", "results"].map(|name| class.path(name));
+    let mut command = fixture::command(class.course.root(), &["grade", &submissions, "--out", &results]);
+    let mut run = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(run.stderr.take().unwrap()).lines();
+    let has_stored = lines.any(|line| line.unwrap().contains("Cached"));
+    run.kill().unwrap();
+    run.wait().unwrap();
+    assert!(has_stored, "the run has ended by itself");
+    class.await_locks_of_killed_run(&results);
+
+    class.save_right(bens_file);
+    expect_error(&class.repeat(&[]), "the student has an override");
+    class.expect_export(&["Ada,1001,,1"]);
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn override_does_not_hide_an_upload_that_an_earlier_release_never_saw() {
+    for runs_before_the_override in [&[][..], &[52], &[59], &[52, 59]] {
+        let class = graded_class();
+        class.save_right(BENS_EMAIL);
+        class.repeat(&[]).expect(0, &[]);
+        class.delete("results/override");
+        class.downgrade("ben_1002", &["superseded-52-none", "latest-none-HASH"]);
+        for id in runs_before_the_override {
+            class.save_wrong(&format!("class/ben_1002_{id}_counter.rs"));
+            class.repeat(&[]).expect(3, &["an earlier release"]);
+        }
+
+        class.save_wrong("class/ben_1002_59_counter.rs");
+        class.save_right(BENS_EMAIL);
+
+        expect_error(&class.repeat(&[]), "the student has an override");
+        class.expect_export(&["Ada,1001,,60"]);
+    }
+}
+
+#[test]
+#[ignore = "needs Linux namespaces; `.ci/run tool` runs it"]
+fn override_does_not_hide_a_new_upload_to_moodle_after_an_upgrade() {
+    let class = class_with_roster(WORKSHEET);
+    let upload = "class/Ben Bo_4002_assignsubmission_file_/counter.rs";
+    class.save_wrong(upload);
+    class.repeat(&[]).expect(0, &[]);
+    class.downgrade("Ben Bo_4002", &["latest-none-HASH"]);
+
+    class.save_right(upload);
+    class.save_wrong("results/override/Ben Bo/counter.rs");
+
+    expect_error(&class.repeat(&[]), "the student has an override");
 }
 
 #[test]

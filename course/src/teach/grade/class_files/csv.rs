@@ -6,8 +6,9 @@ use course_run::lab::Lab;
 use simnet::lab::operations::csv::line;
 
 /// Returns `grades.csv`, which has one row per student with the points of the tests, of each part, and in total. The
-/// points of a submission that was not graded are empty.
-pub fn grades(lab: &Lab, all: &[&SubmissionScore]) -> String {
+/// points of a submission that was not graded are empty. If the file `is_export`, so is the total of a student who is not
+/// exported.
+pub fn grades(lab: &Lab, all: &[&SubmissionScore], is_export: bool) -> String {
     let mut header = ["student", "lab", "points", "max"].map(str::to_owned).to_vec();
     header.extend(lab.sheet.parts.iter().map(|part| format!("part_{}", part.id)));
     header.extend(
@@ -31,7 +32,7 @@ pub fn grades(lab: &Lab, all: &[&SubmissionScore]) -> String {
         });
         fields.extend([
             score.manual_points().map(|points| points.to_string()).unwrap_or_default(),
-            total(score),
+            if is_export && !score.is_exported() { String::new() } else { total(score) },
             score.total_possible().to_string(),
             score.comment().to_owned(),
         ]);

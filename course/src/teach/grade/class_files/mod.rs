@@ -60,7 +60,7 @@ pub fn class(out: &Path, book: &Gradebook, rows: &[SubmissionScore]) -> Result<(
         results::json(&out.join(history::FILE), &history)?;
     }
     files::write(&out.join("table.txt"), table::text(lab, all))?;
-    files::write(&out.join("grades.csv"), csv::grades(lab, all))?;
+    files::write(&out.join("grades.csv"), csv::grades(lab, all, export.is_none()))?;
     write_export(out, book, export)?;
     files::write(&out.join("tests.csv"), csv::tests(&graded))?;
     files::write(&out.join("results.json"), pretty_json(&results)?)?;
@@ -104,7 +104,13 @@ fn graded_row(row: &SubmissionScore) -> Value {
 }
 
 fn not_graded_row(row: &SubmissionScore) -> Value {
-    json!({ "student": row.student, "account": row.account, "reason": row.not_graded, "datetime": row.datetime })
+    json!({
+        "student": row.student,
+        "account": row.account,
+        "reason": row.not_graded,
+        "datetime": row.datetime,
+        "manual": row.manual,
+    })
 }
 
 /// Rewrites the students' reports with their manual points, and removes those whose score does not count.

@@ -24,10 +24,10 @@ pub struct Entry {
     pub downloaded: Option<Upload>,
     /// The file to which Canvas attaches the report.
     pub attachment: Option<Attachment>,
-    /// The directory of the result that has counted for the student so far.
+    /// The directory of the student's own earlier result, which this entry takes over.
     pub earlier_dir: Option<PathBuf>,
-    /// Whether this entry takes over `earlier_dir`. Otherwise that is another's, such as that of the student's group.
-    pub(super) replaces_earlier: bool,
+    /// The directory of an earlier result from the download that has counted for the student, such as their group's.
+    pub group_dir: Option<PathBuf>,
     identity: Identity,
 }
 
@@ -51,6 +51,7 @@ impl Gradebook<'_> {
 
         let uploads = [&download.uploads[..], &download.missing[..]].concat();
         let mut entries = self.one_per_student(&uploads)?;
+        ensure_results_have_students(&entries, &stored)?;
         for found in self.identify_overrides(overrides, &uploads)? {
             apply(found, &mut entries, &stored);
         }
@@ -115,7 +116,7 @@ impl Gradebook<'_> {
                 downloaded: if upload.files.is_empty() { None } else { Some(upload.clone()) },
                 attachment: upload.attachment(),
                 earlier_dir: None,
-                replaces_earlier: false,
+                group_dir: None,
                 identity: self.identify(upload),
             };
             let Some(other) = entries.iter_mut().find(|other| other.identity.is_same(&entry.identity)) else {
@@ -210,7 +211,7 @@ fn apply(Override { mut upload, identity }: Override, entries: &mut Vec<Entry>, 
         downloaded,
         attachment,
         earlier_dir: None,
-        replaces_earlier: false,
+        group_dir: None,
         identity,
     });
 }
@@ -221,7 +222,7 @@ fn join_with_results(entries: &mut [Entry], mut stored: Vec<Stored>) -> Vec<Stor
         let group = stored
             .iter()
             .find(|other| other.identity.overlaps(&entry.identity) && !other.score.is_override());
-        entry.earlier_dir = group.map(|group| group.dir.clone());
+        entry.group_dir = group.map(|group| group.dir.clone());
     }
 
     for entry in entries {
@@ -233,9 +234,9 @@ fn join_with_results(entries: &mut [Entry], mut stored: Vec<Stored>) -> Vec<Stor
         if let Some((position, _)) = best {
             let earlier = stored.remove(position);
             entry.earlier_dir = Some(earlier.dir.clone());
-            entry.replaces_earlier = true;
             // An index that lists a graded student, but lacks their files, is not the whole class.
-            if entry.upload.files.is_empty() && earlier.dir.join("marks.json").exists() {
+            let had_upload = earlier.dir.join("marks.json").exists() && !earlier.score.is_only_override();
+            if entry.upload.files.is_empty() && had_upload {
                 stored.push(earlier);
             }
         }
@@ -251,11 +252,38 @@ fn is_result_of(entry: &Entry, stored: &Stored) -> bool {
     has_same_dir || stored.identity.is_same(&entry.identity)
 }
 
-/// Fails unless the `entries` have an upload for each student of the `other` stored results.
+/// Fails if the `entries` come from a platform, and a stored result may be that of any of their students. An earlier
+/// release gave an emailed file a row of its own.
+fn ensure_results_have_students(entries: &[Entry], stored: &[Stored]) -> Result<()> {
+    if entries.iter().any(|entry| entry.upload.account.is_none()) {
+        return Ok(());
+    }
+    let mut unknown = Vec::new();
+    for result in stored {
+        let has_student = result.score.account.is_some() || !result.identity.owners.is_empty();
+        if !has_student
+            && !result.score.is_override()
+            && !entries.iter().any(|entry| is_result_of(entry, result))
+        {
+            unknown.push(name_of(&result.dir));
+        }
+    }
+    ensure!(
+        unknown.is_empty(),
+        "these results did not come from the platform and match no student, so nothing was changed: {}; next: put each one's upload into {OVERRIDES}/ in the results. \
+         Then either pass a --roster that has its name, or name it after the student's row from the platform and delete its directory in {STUDENTS}/",
+        unknown.join(", ")
+    );
+    Ok(())
+}
+
+/// Fails unless the `entries` have an upload for each student of the `other` stored results, if a download had one.
 fn ensure_whole_class(entries: &[Entry], others: &[Stored]) -> Result<()> {
     let with_files = entries.iter().filter(|entry| !entry.upload.files.is_empty());
     let present = Vec::from_iter(with_files.map(|entry| &entry.identity));
-    let lacking = others.iter().filter(|other| !other.identity.is_covered_by(&present));
+    let lacking = others
+        .iter()
+        .filter(|other| !other.score.is_only_override() && !other.identity.is_covered_by(&present));
     let lacking = Vec::from_iter(lacking.map(|other| name_of(&other.dir)));
     ensure!(
         lacking.is_empty(),

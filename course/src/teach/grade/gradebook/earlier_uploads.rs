@@ -7,11 +7,10 @@
 //! students/NAME/uploads/latest-none-41d0c6b2e87a9f35        a file that came by email
 //! ```
 
-use super::admission::Entry;
-use crate::teach::grade::download::upload::name_of;
+use crate::teach::grade::download::upload::{Upload, name_of};
 use crate::teach::grade::scores::origin::Origin;
 use crate::teach::grade::scores::score::SubmissionScore;
-use crate::teach::grade::scores::upload_check::LastSeen;
+use crate::teach::grade::scores::upload_check::{EarlierUpload, LastSeen};
 use course_run::workspace::files;
 use std::path::Path;
 
@@ -50,50 +49,39 @@ impl EarlierUploads {
         self.others.contains(origin) && !origin.has_same_contents(latest)
     }
 
-    /// Returns what to compare the upload in the download with. That upload belongs to `entry`, and has the origin
-    /// `downloaded`. Returns `None` if nothing is known, or if the override takes the place of the earlier `result`.
+    /// Returns what to compare the download's `upload` with, which has the origin `downloaded`. Returns `None` if
+    /// nothing is known, or if it is the upload that has counted so far.
     pub fn last_seen(
         self,
-        entry: &Entry,
+        upload: &Upload,
         downloaded: &Origin,
         result: Option<&SubmissionScore>,
     ) -> Option<LastSeen> {
-        let upload = entry.downloaded.as_ref()?;
         let attachment_id = upload.attachment().map(|file| file.id);
         let graded_id = result.and_then(|result| result.attachment.as_ref()).map(|file| file.id);
-        let highest_id = graded_id.max(self.latest.as_ref().and_then(|latest| latest.attachment_id));
-        let is_new_in_canvas = highest_id.is_some() && attachment_id > highest_id;
-
-        if self
-            .latest
-            .as_ref()
-            .is_some_and(|latest| latest == downloaded || latest.has_same_contents(downloaded))
-        {
-            return None;
-        }
-        if entry.is_override {
-            return if is_new_in_canvas { Some(LastSeen::Upload(self.latest)) } else { None };
-        }
-        let Some(latest) = self.latest else {
-            result?;
-            return Some(match highest_id {
-                _ if is_new_in_canvas => LastSeen::Upload(None),
-                Some(_) if attachment_id < highest_id => {
-                    LastSeen::Later(Origin { attachment_id: highest_id, contents: None })
-                }
-                _ => LastSeen::Unknown,
-            });
+        let listed_id =
+            self.latest.iter().chain(&self.others).filter_map(|origin| origin.attachment_id).max();
+        let highest_id = graded_id.max(listed_id);
+        let was_seen = match (attachment_id, highest_id) {
+            (Some(id), Some(highest_id)) => id <= highest_id,
+            _ => !self.is_listed || self.others.iter().any(|other| other.contents == downloaded.contents),
         };
-
-        // Without an ID, only an upload that the earlier release never saw is known to be later.
         let was_only_emailed =
             upload.key().0.is_some() && result.is_some_and(|result| result.account.is_none());
-        let was_seen =
-            !self.is_listed || self.others.iter().any(|other| other.contents == downloaded.contents);
-        if downloaded.attachment_id.is_some() || was_only_emailed || was_seen {
-            Some(LastSeen::Later(latest))
-        } else {
-            Some(LastSeen::Upload(Some(latest)))
-        }
+
+        let graded = match self.latest {
+            Some(latest) if latest == *downloaded || latest.has_same_contents(downloaded) => return None,
+            Some(latest) if was_seen || was_only_emailed || downloaded.attachment_id.is_some() => {
+                Some(EarlierUpload::Known(latest))
+            }
+            None if result.is_none() => return None,
+            None if attachment_id < highest_id => {
+                Some(EarlierUpload::Known(Origin { attachment_id: highest_id, contents: None }))
+            }
+            None if was_seen => Some(EarlierUpload::Unknown),
+            // An upload that the earlier release never saw is the later one.
+            _ => None,
+        };
+        Some(LastSeen { upload: if was_seen { Some(downloaded.clone()) } else { None }, graded })
     }
 }

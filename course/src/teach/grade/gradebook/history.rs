@@ -32,6 +32,9 @@ struct Entry {
     scores: Vec<Points>,
     /// Since when the student has had the last of these scores.
     since: String,
+    /// Whether the last exported result was that of an override, and the student had no other upload.
+    #[serde(default)]
+    only_override: bool,
 }
 
 impl History {
@@ -70,10 +73,24 @@ impl History {
                 entry.scores.push(points);
                 entry.since = since;
             }
-            Err(position) => self
-                .students
-                .insert(position, Entry { platform, id: id.to_owned(), scores: vec![points], since }),
+            Err(position) => {
+                let entry =
+                    Entry { platform, id: id.to_owned(), scores: vec![points], since, only_override: false };
+                self.students.insert(position, entry);
+            }
         }
+    }
+
+    /// Records whether the result that was just exported for this student was `only_override`.
+    pub fn record_source(&mut self, account: &Account, only_override: bool) {
+        if let Ok(position) = self.search(account.platform, &account.id) {
+            self.students[position].only_override = only_override;
+        }
+    }
+
+    /// Whether the last result that was exported for this student came from an override, without any other upload.
+    pub fn had_only_override(&self, account: &Account) -> bool {
+        self.entry(account).is_some_and(|entry| entry.only_override)
     }
 
     /// Forgets the scores that a later export has replaced, given that the platform now shows `grade` for the student.

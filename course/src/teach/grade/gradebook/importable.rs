@@ -77,6 +77,7 @@ const NO_MAXIMUM: &str = "the saved roster lacks the assignment's maximum (pass 
 const HAS_GRADE: &str = "the roster shows a grade";
 const UNCHECKED: &str =
     "0 is exported only if a --roster given in this run shows no grade for the assignment";
+const SAVED_LIST: &str = "0 is exported only with a --roster that is given in this run";
 const NOT_DOWNLOADED: &str = "the roster shows a submission that was not in the download";
 const MAY_BE_IN_GROUP: &str = "the student may belong to a group, and the roster has no groups";
 const MAY_BE_UNMATCHED: &str =
@@ -138,6 +139,9 @@ impl Gradebook<'_> {
         for row in rows.iter_mut().filter(|row| row.not_graded.is_none()) {
             row.left_out = match &self.column {
                 _ if row.total().is_none() => Some(NOT_MARKED),
+                None if !row.is_absent() => None,
+                None if has_unmatched_upload => Some(MAY_BE_UNMATCHED),
+                None if !self.is_new_roster && row.total() == Some(Points::ZERO) => Some(SAVED_LIST),
                 None => None,
                 Some(column) => match self.obstacle(row, column) {
                     None | Some(WOULD_FALL) if row.is_absent() && has_unmatched_upload => {
@@ -194,6 +198,9 @@ impl Gradebook<'_> {
         let mut history = self.history.clone();
         for score in export.iter().flat_map(|export| &export.scores) {
             history.record(score.account.platform, &score.account.id, score.points, score.since.clone());
+            if !score.row.is_absent() {
+                history.record_source(score.account, score.row.is_only_override());
+            }
         }
         history
     }
@@ -262,22 +269,26 @@ impl Gradebook<'_> {
         }
 
         let is_other_grade = grade.is_some() && shown != Some(points);
+        let is_exported_grade = shown.is_some_and(|shown| self.history.contains(account, shown));
+        // If the instructor has deleted the student's only upload from the overrides, no result was lost.
+        let is_withdrawn = self.history.had_only_override(account);
         if row.is_absent() {
             if self.has_submitted_to_moodle(account) {
                 return Some(NOT_DOWNLOADED);
             }
-            if is_other_grade && row.manual_points().is_none() {
+            if is_other_grade && row.manual_points().is_none() && !(is_withdrawn && is_exported_grade) {
                 return Some(HAS_GRADE);
             }
             if points == Points::ZERO && !(self.has_new_grades && cell.is_some()) {
                 return Some(UNCHECKED);
             }
         }
-        if is_other_grade && !shown.is_some_and(|shown| self.history.contains(account, shown)) {
+        if is_other_grade && !is_exported_grade {
             return Some(ENTERED);
         }
         let exported = self.history.latest(account).map(|(points, _)| points);
-        if row.is_absent() && shown.max(exported) > Some(points) { Some(WOULD_FALL) } else { None }
+        let would_fall = shown.max(exported) > Some(points);
+        if row.is_absent() && would_fall && !is_withdrawn { Some(WOULD_FALL) } else { None }
     }
 
     /// Whether `row` has an upload or a submitter that the roster lacks, and whose ID does not prove it to be another

@@ -40,10 +40,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Why a submission has no score while it waits to be graded. It remains visible if the run is interrupted.
-const WAITING: &str = "the run ended before this submission was graded";
+pub const WAITING: &str = "the run ended before this submission was graded";
 
-/// Why a submission that only the download's index has is not graded.
-const MISSING: &str = "the download's index lists this submission, but its directory is missing";
+/// Why a result does not count in a run without the submissions.
+const NOT_THE_GRADED_ONE: &str =
+    "the student's override was added, changed or deleted after the last grading";
 
 /// The start of the reason why a result of another standard has no score.
 const OUTDATED: &str = "outdated";
@@ -93,6 +94,8 @@ pub struct Gradebook<'a> {
     history: History,
     /// The total of each row after the last run, by its name.
     earlier_totals: BTreeMap<String, Points>,
+    /// Whether a row had manual points after the last run.
+    had_manual_points: bool,
     manual: ManualPoints,
     /// The score of each upload, by its normalized name.
     scores: BTreeMap<String, SubmissionScore>,
@@ -144,6 +147,7 @@ impl<'a> Gradebook<'a> {
             is_new_download: false,
             history: History::read(out),
             earlier_totals: stored::totals(&earlier),
+            had_manual_points: stored::has_manual_points(&earlier),
             manual: ManualPoints::default(),
             scores: BTreeMap::new(),
             dirs: BTreeMap::new(),
@@ -168,7 +172,7 @@ impl<'a> Gradebook<'a> {
         let mut all = uploads.to_vec();
         for score in self.scores.values() {
             // The instructor has chosen the name of an override that has replaced no upload.
-            if score.upload_check.as_ref().is_none_or(|check| check.downloaded.is_some()) {
+            if !score.is_only_override() {
                 all.push(Upload::named(&score.student, score.account.as_ref()));
             }
         }
@@ -203,26 +207,29 @@ impl<'a> Gradebook<'a> {
     }
 
     /// Adds the manual points in `sheets`, or else those that an earlier run saved. Fails if a sheet is wrong, or if
-    /// the sheets lack a saved number.
+    /// the sheets lack a saved number or column.
     pub fn load_manual_points(&mut self, sheets: &[PathBuf]) -> Result<()> {
         let path = self.out.join(saved::MANUAL_POINTS);
-        let advice = format!("next: delete {}, and pass all sheets to --manual again", path.display());
         let rows = self.rows();
         let class = Class::new(&rows, self.roster.as_ref());
 
         let mut manual = match files::read_json(&path) {
             Some(saved) => saved,
             None => {
+                let is_lost = path.exists() || self.had_manual_points;
                 ensure!(
-                    !path.exists() || !sheets.is_empty(),
-                    "the saved manual points are damaged; {advice}"
+                    !is_lost || !sheets.is_empty(),
+                    "the manual points in {} are damaged or missing; next: pass all sheets to --manual again",
+                    path.display()
                 );
                 ManualPoints::default()
             }
         };
-        manual.match_with(&class).map_err(|error| anyhow!("{error}; {advice}"))?;
+        manual.match_with(&class).map_err(|error| {
+            anyhow!("{error}; next: delete {}, and pass all sheets to --manual again", path.display())
+        })?;
         if !sheets.is_empty() {
-            let new = manual.replaced_by(sheets, &class, &path)?;
+            let new = manual.replaced_by(sheets, &class)?;
             let cleared = rows
                 .iter()
                 .filter(|row| !manual.comment_on(row).is_empty() && new.comment_on(row).is_empty());
@@ -250,7 +257,7 @@ impl<'a> Gradebook<'a> {
         for dir in &self.obsolete_dirs {
             tree::remove(dir)?;
         }
-        for entry in self.entries.iter().filter(|entry| entry.replaces_earlier) {
+        for entry in &self.entries {
             let Some(from) = &entry.earlier_dir else { continue };
             let to = results::student_dir(self.out, &entry.upload.student);
             if !to.exists() {
@@ -262,11 +269,9 @@ impl<'a> Gradebook<'a> {
         Ok(())
     }
 
-    /// Records that `upload` has no score until it is graded. The files of the student's earlier result stay.
-    pub fn mark_waiting(&mut self, upload: &Upload) -> Result<()> {
-        let reason = if upload.files.is_empty() { MISSING } else { WAITING };
-        let record = NotGraded::new(upload, self.selection, reason.to_owned());
-        results::not_graded(&results::student_dir(self.out, &upload.student), &record)?;
+    /// Stores the `record` of an upload that has no score. The files of the student's earlier result stay.
+    pub fn mark_not_graded(&mut self, record: NotGraded) -> Result<()> {
+        results::not_graded(&results::student_dir(self.out, &record.student), &record)?;
         self.insert(record.into_row(self.selection));
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! **Overrides**: the files in `RESULTS/override/`, each of which replaces the upload of one row, student or group.
 
-use super::Gradebook;
 use super::identity::Identity;
+use super::{Gradebook, NOT_THE_GRADED_ONE};
 use crate::teach::grade::download::archive;
 use crate::teach::grade::download::identify::KnownClass;
 use crate::teach::grade::download::upload::{Upload, name_of};
@@ -10,15 +10,12 @@ use crate::teach::grade::platform::roster::simplified;
 use crate::teach::grade::results::OVERRIDES;
 use crate::teach::grade::scores::not_graded::NotGraded;
 use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::scores::upload_check::UploadCheck;
 use crate::teach::grade::submission::submissions;
 use crate::tree::Tree;
 use anyhow::{Result, bail, ensure};
 use std::collections::BTreeSet;
 use std::path::Path;
-
-/// Why a result does not count in a run without the submissions.
-const NOT_THE_GRADED_ONE: &str =
-    "the student's override was added, changed or deleted after the last grading";
 
 /// An override, and whose upload it replaces.
 pub struct Override {
@@ -32,7 +29,11 @@ pub struct Override {
 pub fn read(out: &Path, known: &KnownClass) -> Result<Vec<Upload>> {
     let dir = out.join(OVERRIDES);
     let mut found = uploads::in_dir(&dir, known)?;
-    if let Some(file) = found.ignored.first() {
+    let first_files = found.uploads.iter().filter_map(|upload| upload.files.first());
+    let unsupported = first_files
+        .map(|file| name_of(&file.path))
+        .find(|name| archive::unsupported_extension(name).is_some());
+    if let Some(file) = found.ignored.first().or(unsupported.as_ref()) {
         bail!(
             "{} is not an upload; expected a directory, .zip or .tar.gz that is named after its student",
             dir.join(file).display()
@@ -121,6 +122,7 @@ impl Gradebook<'_> {
     /// Returns a record for each override whose student has no result. `given` has the starter's files.
     pub fn compare_overrides(&mut self, overrides: Vec<Upload>, given: &Tree) -> Result<Vec<NotGraded>> {
         let mut overrides = self.identify_overrides(overrides, &[])?;
+        self.drop_results_without_upload(&overrides);
         let mut stored = Vec::from_iter(self.scores.values_mut());
         // Of two results of one student, that of the override comes first.
         stored.sort_by_key(|score| !score.is_override());
@@ -141,11 +143,23 @@ impl Gradebook<'_> {
 
         let mut records = Vec::new();
         for Override { upload, .. } in overrides {
-            let record = NotGraded::new(&upload, self.selection, NOT_THE_GRADED_ONE.to_owned());
+            let mut record = NotGraded::new(&upload, self.selection, NOT_THE_GRADED_ONE.to_owned());
+            record.upload_check = Some(UploadCheck { is_override: true, ..UploadCheck::default() });
             self.insert(record.clone().into_row(self.selection));
             records.push(record);
         }
         Ok(records)
+    }
+
+    /// Drops the result of each student whose only upload was an override that is not among `overrides` any more.
+    fn drop_results_without_upload(&mut self, overrides: &[Override]) {
+        let dropped = self.scores.extract_if(.., |_, score| {
+            let identity = Identity::new(&score.student, score.account.as_ref(), self.roster.as_ref());
+            score.is_only_override() && !overrides.iter().any(|found| found.identity.is_same(&identity))
+        });
+        for (name, _) in dropped {
+            self.obsolete_dirs.push(self.dirs[&name].clone());
+        }
     }
 }
 

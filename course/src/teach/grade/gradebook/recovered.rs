@@ -1,7 +1,7 @@
 //! Recovers the results that an earlier release has moved to `replaced/SELECTION/`. It kept their `results.json`, but not `students/`.
 
 use super::super::results;
-use super::{GROUP_HINT, IGNORED_SUBMISSION, NOT_ON_ROSTER, SUBMITTED_AS, saved};
+use super::{GROUP_HINT, IGNORED_SUBMISSION, NOT_ON_ROSTER, SUBMITTED_AS, saved, stored};
 use crate::teach::grade::download::upload::Upload;
 use crate::teach::grade::platform::account::{Account, StudentKey};
 use crate::teach::grade::platform::roster::Roster;
@@ -48,7 +48,7 @@ pub fn rebuild_students(dir: &Path, selection: &Selection) -> Result<()> {
 fn scores(results: &Value, roster: Option<&Roster>) -> BTreeMap<StudentKey, SubmissionScore> {
     let mut scores = BTreeMap::new();
     let mut names = BTreeSet::new();
-    for row in ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten() {
+    for row in stored::all_rows(results) {
         let row = match SubmissionScore::deserialize(row) {
             Ok(absent) if absent.tests.is_empty() => continue,
             Ok(row) => row,

@@ -7,11 +7,13 @@ use crate::teach::grade::platform::account::normalized;
 use crate::teach::grade::platform::points::Points;
 use crate::teach::grade::results;
 use crate::teach::grade::scores::not_graded::{self, NotGraded};
-use crate::teach::grade::scores::score::SubmissionScore;
+use crate::teach::grade::scores::score::{ManualScore, SubmissionScore};
 use crate::teach::grade::scores::standard::Standard;
+use crate::teach::grade::scores::upload_check::UploadCheck;
 use crate::workspace::selection::Selection;
 use anyhow::anyhow;
 use course_run::workspace::files;
+use serde::Deserialize;
 use serde_json::Value;
 use simnet::text::warn;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,6 +55,18 @@ pub fn totals(results: &Value) -> BTreeMap<String, Points> {
     totals
 }
 
+/// Whether a row in the contents of a `results.json` has manual points or a comment.
+pub fn has_manual_points(results: &Value) -> bool {
+    all_rows(results)
+        .filter_map(|row| ManualScore::deserialize(&row["manual"]).ok())
+        .any(|manual| !manual.is_empty())
+}
+
+/// Returns the rows in the contents of a `results.json`, whether they are graded or not.
+pub fn all_rows(results: &Value) -> impl Iterator<Item = &Value> {
+    ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten()
+}
+
 /// Returns the standard of the last run that wrote to `out`, or else that of the latest result there.
 pub fn stored_standard(out: &Path) -> Option<Standard> {
     let results: Value = files::read_json(&out.join("results.json")).unwrap_or_default();
@@ -84,6 +98,11 @@ fn selection_in(results: &Value) -> Option<&str> {
 /// Reads the result for `selection` in a student's directory, even if a newer upload waits to be graded.
 pub fn result_in(dir: &Path, selection: &Selection) -> Option<SubmissionScore> {
     files::read_json(&dir.join("marks.json")).filter(|score| is_result_of(selection, score))
+}
+
+/// Reads the check of the upload that waits to be graded in a student's directory.
+pub fn waiting_check(dir: &Path) -> Option<UploadCheck> {
+    files::read_json::<NotGraded>(&dir.join(not_graded::FILE))?.upload_check
 }
 
 /// Reads each student's most recent result for exactly the selected parts from `out`, and returns it with its
@@ -168,8 +187,7 @@ fn damaged_row(student: &str, selection: &Selection, results: &Value) -> Option<
     if selection_in(results)? != selection.argument() {
         return None;
     }
-    let mut rows = ["students", "not_graded"].iter().filter_map(|key| results[key].as_array()).flatten();
-    let row = rows.find(|row| row["student"] == student);
+    let row = all_rows(results).find(|row| row["student"] == student);
     let account = row.and_then(|row| serde_json::from_value(row["account"].clone()).ok());
     let upload = Upload { account, ..Upload::named(student, None) };
     Some(NotGraded::new(&upload, selection, "marks.json is damaged".to_owned()).into_row(selection))

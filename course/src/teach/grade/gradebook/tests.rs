@@ -242,7 +242,8 @@ fn canvas_roster_adds_absent_students_and_is_remembered() {
 fn students_who_wait_to_be_graded_are_not_listed_as_absent() {
     let results = Results::new();
     let mut book = Gradebook::open(results.folder.path(), &results.selection, &[], None, None).unwrap();
-    book.mark_waiting(&upload("leeanna_1001_5_a.zip")).unwrap();
+    let record = NotGraded::new(&upload("leeanna_1001_5_a.zip"), &results.selection, WAITING.to_owned());
+    book.mark_not_graded(record).unwrap();
 
     // The run is interrupted here, and the next one has no submissions.
     results.grade(&[], Some(CANVAS), Some("Paxos")).unwrap();

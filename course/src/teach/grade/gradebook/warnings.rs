@@ -3,7 +3,8 @@
 use super::feedback::Feedback;
 use super::importable::Export;
 use super::{
-    EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, OUTDATED, UNSOLVED_IMPORTS, is_from_platform,
+    EARLIER_RELEASE, GROUP_HINT, Gradebook, NOT_ON_ROSTER, NOT_THE_GRADED_ONE, OUTDATED, UNSOLVED_IMPORTS,
+    WAITING, is_from_platform,
 };
 use crate::teach::grade::platform::account::Platform;
 use crate::teach::grade::scores::score::{HELD_BACK, SubmissionScore};
@@ -27,7 +28,7 @@ impl Gradebook<'_> {
         warnings.extend(naming(&self.manual.former_students(), "the saved manual points belong to no row"));
         for column in &self.manual.other_comments {
             warnings.push(format!(
-                "the column `{column}` of the manual points is published as a comment, which the student can read; if it is private, delete it and pass the file again"
+                "the column `{column}` of the manual points is published as a comment, which the student can read; if it is private, call it `private {column}` and pass the sheets again"
             ));
         }
         for (reason, rows) in show::grouped(rows.iter().filter_map(|row| Some((row.left_out?, row)))) {
@@ -97,6 +98,7 @@ pub fn about_feedback(feedback: &Feedback) -> Vec<String> {
 
 /// Returns the errors about those of `rows` that have no valid score.
 pub fn missing_scores(rows: &[SubmissionScore]) -> Vec<String> {
+    let mut waiting = Vec::new();
     let mut failed = Vec::new();
     let mut outdated = Vec::new();
     let mut errors = Vec::new();
@@ -106,11 +108,15 @@ pub fn missing_scores(rows: &[SubmissionScore]) -> Vec<String> {
                 outdated.push(((reason, way_back(row, reason)), &*row.student))
             }
             Some(reason) if reason.starts_with(HELD_BACK) => errors.push(held_back_error(row, reason)),
+            Some(reason) if reason == WAITING || reason == NOT_THE_GRADED_ONE => waiting.push(&*row.student),
             Some(_) => failed.push(&*row.student),
             None => {}
         }
     }
 
+    if let Some(problem) = naming(&waiting, "not graded yet, and so not exported") {
+        errors.push(format!("{problem}; next: run `grade` with the submissions"));
+    }
     if let Some(problem) = naming(&failed, "not graded, and so not exported") {
         errors.push(format!(
             "{problem}; next: remove the cause in the remark, and run `grade` with the submissions"
@@ -155,18 +161,24 @@ fn naming(students: &[&str], problem: &str) -> Option<String> {
 
 /// Returns the error about a `row` that is held back for this `reason`.
 fn held_back_error(row: &SubmissionScore, reason: &str) -> String {
-    let other_way = if row.open_doubts().is_some() {
-        format!(
-            "put the archive that `cargo course submit {}` writes for the student into override/",
+    let held_against = row.upload_check.as_ref().and_then(|check| check.held_against.as_ref());
+    let other_way = match held_against {
+        None => format!(
+            "Otherwise put the archive that `cargo course submit {}` writes for the student into override/",
             row.submit_argument()
-        )
-    } else if row.is_override() {
-        "first delete the override if the new upload counts".to_owned()
-    } else {
-        "first put the upload that counts into override/".to_owned()
+        ),
+        Some(_) if row.is_override() => {
+            "If the new upload counts instead, delete the override before you accept".to_owned()
+        }
+        Some(last_seen) if last_seen.graded.is_some() => {
+            "Otherwise put the later upload into override/".to_owned()
+        }
+        Some(_) => {
+            "If another upload counts instead, put it into override/, and also pass --accept".to_owned()
+        }
     };
     let error = format!(
-        "{} is {reason}; next: to export {} of {} points, add --accept {} to this command, or {other_way}",
+        "{} is {reason}; next: to export {} of {} points, add --accept {} to this command. {other_way}",
         row.student,
         row.points,
         row.possible,

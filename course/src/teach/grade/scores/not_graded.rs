@@ -5,6 +5,7 @@
 
 use super::score::SubmissionScore;
 use super::timestamp;
+use super::upload_check::UploadCheck;
 use crate::teach::grade::download::upload::Upload;
 use crate::teach::grade::platform::account::Account;
 use crate::workspace::selection::Selection;
@@ -26,6 +27,9 @@ pub struct NotGraded {
     pub reason: String,
     /// When that happened, in ISO 8601 format.
     pub datetime: String,
+    /// Where the upload came from, and what its result will be compared with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload_check: Option<UploadCheck>,
 }
 
 impl NotGraded {
@@ -37,6 +41,7 @@ impl NotGraded {
             selection: selection.argument(),
             reason,
             datetime: timestamp::now(),
+            upload_check: None,
         }
     }
 
@@ -48,6 +53,7 @@ impl NotGraded {
             lab: selection.lab.folder.name.clone(),
             possible: selection.lab.points(),
             datetime: self.datetime,
+            upload_check: self.upload_check,
             not_graded: Some(self.reason),
             ..SubmissionScore::default()
         }

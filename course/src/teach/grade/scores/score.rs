@@ -271,6 +271,11 @@ impl SubmissionScore {
         self.upload_check.as_ref().is_some_and(|check| check.is_override)
     }
 
+    /// Whether the graded upload is an override, and no download has had an upload of its student.
+    pub fn is_only_override(&self) -> bool {
+        self.upload_check.as_ref().is_some_and(|check| check.is_override && check.downloaded.is_none())
+    }
+
     /// Returns the sum of the student's manual points, or `None` if the student has none.
     pub fn manual_points(&self) -> Option<Points> {
         self.manual.as_ref()?.points()
@@ -447,6 +452,14 @@ pub struct Item {
 }
 
 impl Item {
+    /// Returns the heading of the item's column, such as `design/20`.
+    pub fn heading(&self) -> String {
+        match self.possible {
+            Some(possible) => format!("{}/{possible}", self.name),
+            None => self.name.clone(),
+        }
+    }
+
     /// Whether the item has this name, apart from its case.
     pub fn is_named(&self, name: &str) -> bool {
         self.name.to_lowercase() == name.to_lowercase()

@@ -183,7 +183,7 @@ impl Term {
                 self.class.course.root(),
                 &["grade", "--manual", &sheet, "--out", &self.path("results")],
             );
-            self.expect_refusal(command, "lack these numbers");
+            self.expect_refusal(command, "but lack these");
         }
     }
 

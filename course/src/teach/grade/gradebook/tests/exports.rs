@@ -59,6 +59,22 @@ fn an_absent_student_gets_a_zero_only_in_an_empty_cell() {
 }
 
 #[test]
+fn own_list_gives_a_zero_only_if_it_is_given_and_has_every_upload() {
+    let results = Results::new();
+    let list = Some("anna\nben\n");
+    results.grade(&[("anna", 3)], list, None).unwrap();
+    assert_eq!(results.totals(), ["anna: 3", "ben: 0"]);
+
+    results.grade(&[], None, None).unwrap();
+    assert_eq!(results.totals(), ["anna: 3"]);
+    assert!(results.read("grades.csv").contains("only with a --roster that is given in this run"));
+
+    results.grade(&[("benn", 5)], list, None).unwrap();
+    assert_eq!(results.totals(), ["anna: 3", "benn: 5"]);
+    assert!(results.read("grades.csv").contains("may be the student's"));
+}
+
+#[test]
 fn an_entered_grade_is_replaced_only_on_request_and_an_excuse_never() {
     for (grade, after_overwrite) in [("11.00", 1), ("0.00", 1), ("complete", 1), ("EX", 0), ("N/A", 0)] {
         let results = Results::new();

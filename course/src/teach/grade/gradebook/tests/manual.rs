@@ -96,17 +96,55 @@ fn sheets_that_lack_a_saved_number_are_refused() {
     results.run(&[], with_sheets(&["id,design/4,late\n1001,2,-1\n1003,1,\n"])).unwrap();
 
     for (sheet, lacking) in [
-        ("id,late\n1001,-1\n", "`design` of boben_1003, leeanna_1001\nnext"),
-        ("id,design/4,late\n1001,2,-1\n1003,,\n", "`design` of boben_1003\nnext"),
+        ("id,late\n1001,-1\n", "`design/4` of boben_1003, leeanna_1001\nnext"),
+        ("id,design/4,late\n1001,2,-1\n1003,,\n", "`design/4` of boben_1003\nnext"),
         ("id,design/4,late\n1001,2,\n1003,1,\n", "`late` of leeanna_1001\nnext"),
     ] {
         let error = results.refusal(&[sheet]);
         assert!(error.contains(lacking) && error.contains("write 0") && error.contains("rename"), "{error}");
     }
+}
 
+#[test]
+fn column_is_dropped_by_making_it_private() {
+    let results = graded_class();
+    results.run(&[], with_sheets(&["id,design/4,late\n1001,2,-1\n1003,1,\n"])).unwrap();
+
+    let error = results.refusal(&["id,private design/4,report/6\n1001,,3\n1003,,2\n"]);
+    assert!(error.contains("changed:\n  the column `late` of leeanna_1001\nnext"), "{error}");
+    results.refusal(&["id,private design,late\n1001,A note,-1\n"]);
+    results.refusal(&["id,design/4,private design/4,late\n1001,2,,-1\n"]);
+
+    results.run(&[], with_sheets(&["id,private design/4,report/6,late\n1001,,3,-1\n1003,,2,\n"])).unwrap();
+    assert_eq!(results.totals()[..2], ["boben_1003: 7", "leeanna_1001: 6"]);
+}
+
+#[test]
+fn sheets_without_a_column_for_the_saved_comments_are_refused() {
+    for removal in ["id,late,feedback\n1001,-1,\n", "id,late,private comment\n1001,-1,Clear\n"] {
+        let results = graded_class();
+        results.run(&[], with_sheets(&["id,late,comment\n1001,-1,Clear\n"])).unwrap();
+
+        let error = results.refusal(&["id,late\n1001,-1\n"]);
+        assert!(error.contains("the column `comment` of leeanna_1001"), "{error}");
+
+        results.run(&[], with_sheets(&[removal])).unwrap();
+        assert!(!results.read("grades.csv").contains("Clear"), "{removal}");
+    }
+}
+
+#[test]
+fn run_without_sheets_is_refused_if_the_saved_points_are_gone() {
+    let results = graded_class();
+    let sheet = "id,late\n1001,-1\n";
+    results.run(&[], with_sheets(&[sheet])).unwrap();
     fs::remove_file(results.path(saved::MANUAL_POINTS)).unwrap();
-    results.run(&[], with_sheets(&["id,report/4\n1001,2\n1003,1\n"])).unwrap();
-    assert_eq!(results.totals()[..2], ["boben_1003: 6", "leeanna_1001: 6"]);
+
+    let error = results.grade(&[], None, None).unwrap_err().to_string();
+
+    assert!(error.contains("damaged or missing"), "{error}");
+    results.run(&[], with_sheets(&[sheet])).unwrap();
+    assert_eq!(results.totals()[1], "leeanna_1001: 3");
 }
 
 #[test]

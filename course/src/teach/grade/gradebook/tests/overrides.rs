@@ -41,6 +41,7 @@ fn override_that_fits_no_student_or_shares_one_is_refused() {
         (&["leeanna.zip"], None, "does not match exactly one"),
         (&["zed_9999_7_a.zip"], Some(CANVAS), "does not match exactly one"),
         (&["bbo.pdf"], Some(CANVAS), "is not an upload"),
+        (&["bbo.rar"], Some(CANVAS), "is not an upload"),
         (&["bbo.zip", "1003.zip"], Some(CANVAS), "for the same student"),
         (&["bbo.zip", "bbo (1).zip"], Some(CANVAS), "for the same student"),
         (&["boben_1003_8_a.zip", "boben_1003_9_a-1.zip"], Some(CANVAS), "for the same student"),
@@ -126,4 +127,22 @@ fn namesake_does_not_stand_in_for_a_lacking_student() {
     let error = results.grade(&[(ANNA, 1)], None, None).unwrap_err().to_string();
 
     assert!(error.contains("leeanna_1002"), "{error}");
+}
+
+#[test]
+fn deleted_override_of_an_absent_student_restores_the_zero_unless_a_grade_was_entered() {
+    for (shown, is_exported) in [("", true), ("8.33", true), ("7", false)] {
+        let results = Results::new();
+        results.add_override("bbo.zip");
+        results.grade(&[(ANNA, 1)], Some(CANVAS), Some("Paxos")).unwrap();
+        assert!(results.read("canvas.csv").contains("1003,,8.33\n"));
+        let roster = CANVAS.replace("bbo,A,", &format!("bbo,A,{shown}"));
+
+        results.remove_overrides();
+
+        for _ in 0..2 {
+            results.grade(&[(ANNA, 1)], Some(&roster), None).unwrap();
+            assert_eq!(results.read("canvas.csv").contains("1003,,0\n"), is_exported, "{shown}");
+        }
+    }
 }

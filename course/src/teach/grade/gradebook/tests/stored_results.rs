@@ -57,6 +57,23 @@ fn emailed_result_of_an_earlier_release_counts_until_the_download_is_graded() {
 }
 
 #[test]
+fn emailed_result_without_a_roster_never_becomes_a_second_row() {
+    let results = Results::new();
+    results.grade(&[(BEN, 2)], None, None).unwrap();
+    let emailed = SubmissionScore { upload_check: None, ..results.score(&upload("bbo"), 6) };
+    results::student(&results.path("students/bbo"), &results.selection, &emailed).unwrap();
+    results.add_override("bbo.zip");
+
+    let error = results.grade(&[(BEN, 2)], None, None).unwrap_err().to_string();
+    assert!(error.contains("match no student, so nothing was changed: bbo;"), "{error}");
+
+    fs::rename(results.path("override/bbo.zip"), results.path("override/boben_1003.zip")).unwrap();
+    tree::remove(&results.path("students/bbo")).unwrap();
+    results.grade(&[(BEN, 2)], None, None).unwrap();
+    assert_eq!(results.totals(), ["boben_1003: 5"]);
+}
+
+#[test]
 fn lost_test_results_lower_a_grade_only_on_request() {
     let results = first_week();
     tree::remove(&results.path("students")).unwrap();

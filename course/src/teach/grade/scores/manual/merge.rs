@@ -2,7 +2,7 @@
 //! same value.
 
 use super::class::Class;
-use super::parse::{COMMENT_COLUMNS, QuotedRow, Row, Sheet};
+use super::parse::{COMMENT_COLUMNS, PRIVATE, QuotedRow, Row, Sheet};
 use crate::spreadsheet;
 use crate::teach::grade::platform::account::StudentKey;
 use crate::teach::grade::platform::points::Points;
@@ -19,6 +19,8 @@ use std::slice;
 pub struct Merge {
     /// The columns of points, in the order in which the sheets first have them.
     pub items: Vec<Item>,
+    /// The simplified headings of all columns.
+    headings: BTreeSet<String>,
     points: Cells<Points>,
     comments: Cells<String>,
 }
@@ -63,8 +65,19 @@ impl Merge {
         ManualScore { items, comment: comments.join("\n") }
     }
 
+    /// Whether a sheet has a column for comments, even an empty one.
+    pub fn has_comment_column(&self) -> bool {
+        COMMENT_COLUMNS.iter().any(|column| self.headings.contains(*column))
+    }
+
+    /// Whether a sheet has the column with this `heading` as a private one.
+    pub fn has_private(&self, heading: &str) -> bool {
+        self.headings.contains(&simplified(&format!("{PRIVATE} {heading}")))
+    }
+
     fn add_sheet(&mut self, path: &Path, class: &Class<'_>, former_names: &BTreeSet<String>) -> Result<()> {
         let sheet = Sheet::read(path)?;
+        self.headings.extend(sheet.headings.iter().map(|heading| simplified(heading)));
         for item in &sheet.items {
             match self.items.iter().find(|known| known.is_named(&item.name)) {
                 Some(known) => ensure!(

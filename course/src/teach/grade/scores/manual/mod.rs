@@ -1,6 +1,7 @@
 //! **Manual points**: the points and comments that an instructor adds to the results of the tests.
 //!
-//! They come from one or more **sheets**. The sheets of one command replace the saved points as a whole.
+//! They come from one or more **sheets**. The sheets of one command replace the saved points as a whole. They
+//! must have every saved number and column, unless they drop a column by making it private.
 
 pub mod class;
 mod merge;
@@ -15,9 +16,10 @@ use anyhow::{Result, ensure};
 use class::Class;
 use course_run::show;
 use merge::Merge;
+use parse::{COMMENT_COLUMNS, PRIVATE};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::slice;
 
 /// The version of the saved points. In a file without one, an empty cell is 0.
@@ -100,8 +102,8 @@ impl ManualPoints {
     }
 
     /// Returns the points of `sheets`, which replace these. Fails if a sheet is wrong, if two cells conflict, or if the
-    /// sheets together lack one of these numbers. `saved_file` is named in that error.
-    pub fn replaced_by(&self, sheets: &[PathBuf], class: &Class<'_>, saved_file: &Path) -> Result<Self> {
+    /// sheets together lack one of these numbers, or a column for these comments.
+    pub fn replaced_by(&self, sheets: &[PathBuf], class: &Class<'_>) -> Result<Self> {
         let keys = BTreeSet::from_iter(class.rows.iter().map(SubmissionScore::key));
         let former = self.known_names.iter().filter(|(name, key)| !name.is_empty() && !keys.contains(key));
         let merge = Merge::of(sheets, class, &former.map(|(name, _)| name.clone()).collect())?;
@@ -120,29 +122,38 @@ impl ManualPoints {
         }
         new.students.extend(self.unmatched().cloned());
 
-        let lacking = self.numbers_lacking_in(&new, class);
+        let lacking = self.lacking_in(&merge, class);
         ensure!(
             lacking.is_empty(),
-            "the sheets replace the saved manual points, but lack these numbers, so nothing was changed:\n{lacking}\
+            "the sheets replace the saved manual points, but lack these, so nothing was changed:\n{lacking}\
              next: pass all sheets in one command, each with its own --manual. To take back points or a penalty, write 0 in the cell. \
-             To drop or rename a column, delete {}, and pass all sheets again",
-            saved_file.display()
+             To drop or rename a column, keep one whose heading is `{PRIVATE}` and the old heading, as in `{PRIVATE} design/20`"
         );
         Ok(new)
     }
 
-    /// Returns a line for each column in which students have a number here, but none in `new`.
-    fn numbers_lacking_in(&self, new: &ManualPoints, class: &Class<'_>) -> String {
+    /// Returns a line for each column in which students have a value here that `merge` neither replaces nor drops.
+    fn lacking_in(&self, merge: &Merge, class: &Class<'_>) -> String {
+        let mut comment_columns = self.other_comments.iter().map(String::as_str).chain(COMMENT_COLUMNS);
+        let replaces_comments =
+            merge.has_comment_column() || comment_columns.any(|column| merge.has_private(column));
+
         let mut lacking = Vec::new();
         for row in class.rows {
             let Some(saved) = self.entry_of(row) else { continue };
-            for item in &saved.score.items {
-                let is_kept =
-                    new.entry_of(row).is_some_and(|entry| entry.score.points_in(&item.name).is_some());
+            let new = merge.score_of(row);
+            for item in saved.score.items.iter().filter(|item| item.points.is_some()) {
+                let is_replaced = match new.items.iter().find(|new| new.is_named(&item.name)) {
+                    Some(new) => new.points.is_some(),
+                    None => merge.has_private(&item.heading()),
+                };
                 let is_implied = row.is_absent() && item.points == Some(Points::ZERO);
-                if item.points.is_some() && !is_kept && !is_implied {
-                    lacking.push((item.name.as_str(), row.student.as_str()));
+                if !is_replaced && !is_implied {
+                    lacking.push((item.heading(), row.student.as_str()));
                 }
+            }
+            if !saved.score.comment.is_empty() && !replaces_comments {
+                lacking.push((COMMENT_COLUMNS[0].to_owned(), row.student.as_str()));
             }
         }
 

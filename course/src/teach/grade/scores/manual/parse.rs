@@ -23,12 +23,14 @@ const BONUS: &str = "bonus";
 const LATE: &str = "late";
 
 /// The start of the heading of a column that is ignored.
-const PRIVATE: &str = "private";
+pub const PRIVATE: &str = "private";
 
 /// The contents of a file of manual points.
 pub struct Sheet {
     /// The columns of points.
     pub items: Vec<Item>,
+    /// The headings of all columns.
+    pub headings: Vec<String>,
     /// The rows below the header.
     pub rows: Vec<Row>,
     /// The lines of comments that have the form of a row.
@@ -114,7 +116,7 @@ impl Sheet {
             rows.push(parsed);
         }
 
-        Ok(Sheet { items, rows, quoted_rows })
+        Ok(Sheet { items, headings: header.cells.clone(), rows, quoted_rows })
     }
 }
 

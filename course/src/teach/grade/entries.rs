@@ -99,7 +99,7 @@ pub fn grade<'a>(
     for number in 0..jobs {
         workers.push(Worker::Sandboxed(&grader, Slot::new(&setup.base, number, grader.isolation)?));
     }
-    let method = format!("each test isolated by {}", describe_isolation(grader.isolation));
+    let method = format!("isolated by {}", describe_isolation(grader.isolation));
     Ok((batch.grade(&workers, book)?, method))
 }
 

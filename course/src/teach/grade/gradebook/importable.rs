@@ -295,7 +295,10 @@ impl Gradebook<'_> {
     /// student.
     fn may_be_of_absent_student(&self, row: &SubmissionScore) -> bool {
         let upload = self.score_of(row.upload_name()).and_then(|score| score.account.as_ref());
-        row.has_note(NOT_ON_ROSTER) && upload.is_none_or(|account| account.platform == Platform::Other)
+        let platform = self.roster.as_ref().map(|roster| roster.platform());
+        let has_comparable_id = upload
+            .is_some_and(|account| account.platform != Platform::Other && Some(account.platform) == platform);
+        row.has_note(NOT_ON_ROSTER) && !has_comparable_id
     }
 
     /// Whether Moodle's worksheet gives a time for this student's submission.

@@ -151,11 +151,14 @@ impl Gradebook<'_> {
         Ok(records)
     }
 
-    /// Drops the result of each student whose only upload was an override that is not among `overrides` any more.
+    /// Drops the record of each override that was deleted before it was graded, if it was its student's only upload. A
+    /// graded result stays, because only the download can show that the student has submitted nothing else.
     fn drop_results_without_upload(&mut self, overrides: &[Override]) {
         let dropped = self.scores.extract_if(.., |_, score| {
             let identity = Identity::new(&score.student, score.account.as_ref(), self.roster.as_ref());
-            score.is_only_override() && !overrides.iter().any(|found| found.identity.is_same(&identity))
+            score.is_only_override()
+                && score.tests.is_empty()
+                && !overrides.iter().any(|found| found.identity.is_same(&identity))
         });
         for (name, _) in dropped {
             self.obsolete_dirs.push(self.dirs[&name].clone());

@@ -170,7 +170,7 @@ fn held_back_error(row: &SubmissionScore, reason: &str) -> String {
         Some(_) if row.is_override() => {
             "If the new upload counts instead, delete the override before you accept".to_owned()
         }
-        Some(last_seen) if last_seen.graded.is_some() => {
+        Some(last_seen) if last_seen.graded.is_some() && last_seen.upload.is_some() => {
             "Otherwise put the later upload into override/".to_owned()
         }
         Some(_) => {

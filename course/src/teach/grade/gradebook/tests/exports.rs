@@ -59,6 +59,15 @@ fn an_absent_student_gets_a_zero_only_in_an_empty_cell() {
 }
 
 #[test]
+fn own_list_gives_no_zero_beside_an_unmatched_upload_from_a_platform() {
+    let results = Results::new();
+
+    results.grade(&[("leeanna_1001_5_a.zip", 3)], Some("Ana Lee\n"), None).unwrap();
+
+    assert_eq!(results.totals(), ["leeanna_1001: 3"]);
+}
+
+#[test]
 fn own_list_gives_a_zero_only_if_it_is_given_and_has_every_upload() {
     let results = Results::new();
     let list = Some("anna\nben\n");

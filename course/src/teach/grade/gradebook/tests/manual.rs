@@ -112,6 +112,7 @@ fn column_is_dropped_by_making_it_private() {
 
     let error = results.refusal(&["id,private design/4,report/6\n1001,,3\n1003,,2\n"]);
     assert!(error.contains("changed:\n  the column `late` of leeanna_1001\nnext"), "{error}");
+    results.refusal(&["id,design/4,private late\n1001,2,3 days\n1003,1,\n"]);
     results.refusal(&["id,private design,late\n1001,A note,-1\n"]);
     results.refusal(&["id,design/4,private design/4,late\n1001,2,,-1\n"]);
 

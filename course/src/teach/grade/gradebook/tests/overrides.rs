@@ -146,3 +146,16 @@ fn deleted_override_of_an_absent_student_restores_the_zero_unless_a_grade_was_en
         }
     }
 }
+
+#[test]
+fn deleted_override_gives_no_zero_without_the_download() {
+    let results = Results::new();
+    results.add_override("bbo.zip");
+    results.grade(&[(ANNA, 1)], Some(CANVAS), Some("Paxos")).unwrap();
+    results.download.take();
+
+    results.remove_overrides();
+    results.grade(&[], Some(CANVAS), None).unwrap();
+
+    assert!(!results.read("canvas.csv").contains("1003,"), "{}", results.read("canvas.csv"));
+}

@@ -127,7 +127,7 @@ impl ManualPoints {
             lacking.is_empty(),
             "the sheets replace the saved manual points, but lack these, so nothing was changed:\n{lacking}\
              next: pass all sheets in one command, each with its own --manual. To take back points or a penalty, write 0 in the cell. \
-             To drop or rename a column, keep one whose heading is `{PRIVATE}` and the old heading, as in `{PRIVATE} design/20`"
+             To drop or rename a column other than `late` and `bonus`, keep one whose heading is `{PRIVATE}` and the old heading, as in `{PRIVATE} design/20`"
         );
         Ok(new)
     }
@@ -145,6 +145,10 @@ impl ManualPoints {
             for item in saved.score.items.iter().filter(|item| item.points.is_some()) {
                 let is_replaced = match new.items.iter().find(|new| new.is_named(&item.name)) {
                     Some(new) => new.points.is_some(),
+                    // A note such as `private late` does not say that the penalties are withdrawn.
+                    None if item.is_named(parse::LATE) || item.is_named(parse::BONUS) => {
+                        item.points == Some(Points::ZERO)
+                    }
                     None => merge.has_private(&item.heading()),
                 };
                 let is_implied = row.is_absent() && item.points == Some(Points::ZERO);

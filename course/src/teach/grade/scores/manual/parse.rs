@@ -17,10 +17,10 @@ use std::path::Path;
 pub const COMMENT_COLUMNS: [&str; 2] = ["comment", "feedback"];
 
 /// The column whose points leave the maximum unchanged.
-const BONUS: &str = "bonus";
+pub(super) const BONUS: &str = "bonus";
 
 /// The column of penalties, which are never positive.
-const LATE: &str = "late";
+pub(super) const LATE: &str = "late";
 
 /// The start of the heading of a column that is ignored.
 pub const PRIVATE: &str = "private";

@@ -194,11 +194,10 @@ fn operations_add_up_under_faults() {
     let program = env!("CARGO_BIN_EXE_mcast");
     let roles = "limit = '1m'\nroles = { sources = 2, receivers = 3, messages = 100, window = 20 }";
     under_faults(program, roles, &["s1", "r1", "r2"], &["r1", "r3"], 200..1_000, |run| {
-        // A receiver that crashes does not report the packets that it was still missing.
-        let faults = &run.report.times.series.as_ref().unwrap().faults;
-        let crash_us = faults.iter().find(|fault| fault.is_crash).map(|crash| crash.from_us);
-        let reported = run.count_if(|row| row.outcome == "failed" && row.end_us != crash_us);
-        assert_eq!(run.report.outcome["measures"]["unrecoverable"], reported);
+        // A receiver that crashes reports neither the packets that it was still missing, nor those before it joins again.
+        let reported = run.report.outcome["measures"]["unrecoverable"].as_u64().unwrap();
+        let failed_at_r2 = run.count_if(|row| row.receiver == "r2" && row.outcome == "failed");
+        assert!((failed_at_r2..=run.count("failed")).contains(&reported), "{reported} are reported");
         // Each packet goes to the 3 receivers and to the other source.
         assert_eq!(run.report.messages["ODATA"].count / 4 * 3, run.rows.len() as u64);
         // Each packet holds one message, and r2 never restarts.

@@ -55,7 +55,7 @@ fn agreement_is_not_required_while_the_directory_is_down() {
 #[test]
 fn run_command_checks_the_liveness_invariants() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("far.toml");
-    std::fs::write(&file, "[roles]\nway = 'direct'\n[network]\ndelay = '2s'")
+    std::fs::write(&file, "timeout_factor = 1\n[roles]\nway = 'direct'\n[network]\ndelay = '2s'")
         .expect("the temporary directory should be writable");
     let output =
         Command::new(env!("CARGO_BIN_EXE_pubsub")).args(["run", "--json", "--experiment"]).arg(file).output();

@@ -127,8 +127,11 @@ impl Results {
         let mut book =
             Gradebook::open(out, &self.selection, &download.uploads, roster, assignment.map(str::to_owned))?;
         book.overwrite = overwrite;
-        if !points.is_empty() {
-            book.admit(&download, super::overrides::read(out, &KnownClass::default())?)?;
+        let overrides = super::overrides::read(out, &KnownClass::default())?;
+        if points.is_empty() {
+            book.compare_overrides(overrides, &tree::Tree::new())?;
+        } else {
+            book.admit(&download, overrides)?;
         }
         book.load_manual_points(&sheets)?;
         book.prepare_results()?;

@@ -405,7 +405,7 @@ mod tests {
     fn times_get_their_unit() {
         let times = serde_json::json!({"count": 5, "p50_ns": 11561829.0, "min_ns": 80, "offset_ms": -0.25, "max_us": null});
 
-        assert_eq!(format_value(&times), "count: 5, p50: 11.6ms, min: 80ns, offset: -250us, max_us: none");
+        assert_eq!(format_value(&times), "count: 5, p50: 11.6ms, min: 80ns, offset: -250us, max: none");
     }
 
     #[test]

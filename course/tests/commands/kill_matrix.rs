@@ -112,14 +112,16 @@ fn only_patches_of_bodies_that_compile_share_a_build() {
         let text = patch(id, "part_a_counts_every_step").replace("self.steps += 2;", code);
         course.write(&format!("01-counter/bugs/{}.patch", id.to_lowercase()), &text);
     };
-    with_step("C2", "self.add_two(); } fn add_two(&mut self) { self.steps += 2;");
+    with_step("C2", "self.add_two() } fn add_two(&mut self) -> u64 { self.steps += 2;");
     with_step("C3", "self.steps += two;");
     with_step("C4", "self.steps += 3;");
 
     let result = course.course(&["bugs", "01", "--named"]);
 
-    result.expect(1, &["with 2 wrong solutions in one build", "3 of 4 wrong solutions caught"]);
-    assert!(result.stderr.contains("C3 UNEXPECTED: does not compile"), "{}", result.stderr);
+    result.expect(1, &["3 of 4 wrong solutions caught"]);
+    for progress in ["with 2 wrong solutions in one build", "C3 UNEXPECTED: does not compile"] {
+        assert!(result.stderr.contains(progress), "{}", result.stderr);
+    }
 }
 
 #[test]

@@ -106,12 +106,6 @@ impl<S: StateMachine> ClientTable<S> {
         self.limit_bytes();
     }
 
-    /// Returns whether the table proves that `request` has not been executed. A full table may have evicted its client.
-    pub(crate) fn lacks(&self, request: &Request<S>) -> bool {
-        let latest = self.answered.get(&request.client);
-        self.served.len() < MAX_CLIENTS && latest.is_none_or(|(number, _)| *number < request.number)
-    }
-
     /// Evicts the least recently served client if the table has more than [`MAX_CLIENTS`].
     fn limit_clients(&mut self) {
         if self.served.len() <= MAX_CLIENTS {

@@ -16,7 +16,6 @@ use crate::log::{Entry, Position};
 use crate::member::Member;
 use crate::message::Message;
 use crate::node::Ctx;
-use crate::replication::MAX_REPEATED_BYTES;
 use serde_bytes::Bytes;
 use simnet::local::cluster::stop_contradicted;
 use simnet::{NodeId, StateMachine, Time};
@@ -25,6 +24,8 @@ use simnet::{NodeId, StateMachine, Time};
 const COMMITTED: &str = "committed";
 /// How many of the latest terms a snapshot lists.
 const MAX_LISTED_TERMS: usize = 1_000;
+/// The size of the largest entry that is sent only for comparison.
+const MAX_COMPARED_BYTES: usize = 1 << 10;
 
 /// The state of the record [`COMMITTED`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -144,7 +145,7 @@ impl<S: StateMachine> Member<S> {
     /// tell it from that of another leader of the same term. A large entry is left out, because it would delay the probe.
     pub(crate) fn send_for_comparison(&self, to: NodeId, round: u64, index: u64, ctx: &mut Ctx<'_, S>) {
         if self.is_server()
-            && let Some(entry) = self.log.get(index).filter(|entry| entry.size() <= MAX_REPEATED_BYTES)
+            && let Some(entry) = self.log.get(index).filter(|entry| entry.size() <= MAX_COMPARED_BYTES)
             && let Some(term) = self.log.term_at(index - 1)
         {
             let prev = Position { term, index: index - 1 };

@@ -9,7 +9,7 @@ use simnet::{NodeId, StateMachine};
 use std::collections::VecDeque;
 
 /// The size up to which heartbeats repeat the entries of an unanswered probe. The copies for a paused follower pile up.
-pub(crate) const MAX_REPEATED_BYTES: usize = 1 << 10;
+const MAX_REPEATED_BYTES: usize = 1 << 10;
 
 impl<S: StateMachine> Member<S> {
     /// Becomes the leader after winning an election.

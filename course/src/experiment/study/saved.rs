@@ -40,12 +40,19 @@ impl Study<'_> {
         versions::check(self, rows, path)
     }
 
-    /// Fails if a combination that has none of the saved `rows` needs a larger timeout factor than they have.
+    /// Fails if a combination needs a larger timeout factor than the saved `rows` have, and than their own combinations need.
     fn check_added_values(&self, rows: &[Row], path: &Path) -> Result<()> {
         let Some(factor) = self.timeout_factor() else { return Ok(()) };
         let saved: BTreeSet<BTreeSet<_>> = rows.iter().map(|row| row.parameters.iter().collect()).collect();
-        for Combination { swept, parameters, needed_factor, .. } in &self.combinations {
-            if *needed_factor > factor && !saved.contains(&parameters.iter().collect()) {
+        let mut covered = factor;
+        for Combination { parameters, needed_factor, .. } in &self.combinations {
+            if saved.contains(&parameters.iter().collect()) {
+                covered = covered.max(*needed_factor);
+            }
+        }
+
+        for Combination { swept, needed_factor, .. } in &self.combinations {
+            if *needed_factor > covered {
                 bail!(
                     "{} needs the timeout factor {needed_factor}, but the runs in {} have {factor}; next: pass a new \
                      file to --csv, so that all runs have the same timeouts",

@@ -76,7 +76,7 @@ impl fmt::Display for Figure {
 }
 
 /// Each cost, with the figure that [`table`] measures for the reference solution, in tenths. A starter has no
-/// reference solution to measure, so the figures are constants, which a test in `peers/designs` checks.
+/// reference solution to measure, so the figures are constants, which a test in `solutions/designs` checks.
 const REFERENCE: [(Cost, Figure); 8] = [
     (Cost::MessagesPerRequest, Figure(63)),
     (Cost::BytesPerRequest, Figure(3_420)),

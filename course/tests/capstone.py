@@ -23,7 +23,7 @@ from pathlib import Path
 from finished_paths import PATHS, ROOT, SCRATCH, WORKSPACE, CoursePath, Result, build_workspace, run
 
 PAGE = (ROOT / "capstone/README.md").read_text(encoding="utf-8")
-REFERENCE = ROOT / "peers/capstone"
+REFERENCE = ROOT / "solutions/capstone"
 PACKAGE = WORKSPACE / "minilog"
 RUNS = int(os.environ.get("RUNS", "1"))
 TIMEOUT_S = 60

@@ -1,4 +1,4 @@
-//! Starts `pubsub up` and its clients as child processes. The tests in `peers/` use this module too.
+//! Starts `pubsub up` and its clients as child processes. The tests in `interop/` use this module too.
 
 use simnet::test_kit::{Program, reserve_ports, signal};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Tests of `shards up` and `shards serve`. Those with third-party clients are in `peers/`.
+//! Tests of `shards up` and `shards serve`. Those with third-party clients are in `interop/`.
 
 #![allow(clippy::disallowed_methods, reason = "concurrent clients are threads")]
 

@@ -1,4 +1,4 @@
-//! Runs `shards up` as a child process, and talks to it in RESP. The tests and the benchmark in `peers/` use
+//! Runs `shards up` as a child process, and talks to it in RESP. `interop/` and `benchmarks/` use
 //! this module too.
 
 use serde_json::Value;

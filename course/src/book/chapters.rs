@@ -150,8 +150,15 @@ const FOR_INSTRUCTORS: &[&str] = &[
     "docs/teaching/capstone.md",
 ];
 /// The pages on changing the course.
-const FOR_AUTHORS: &[&str] =
-    &["AUTHORING.md", "docs/teaching/authoring.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "peers/README.md"];
+const FOR_AUTHORS: &[&str] = &[
+    "AUTHORING.md",
+    "docs/teaching/authoring.md",
+    "ARCHITECTURE.md",
+    "CONTRIBUTING.md",
+    "interop/README.md",
+    "benchmarks/README.md",
+    "solutions/README.md",
+];
 
 /// The groups of reference pages, each with its heading in the sidebar.
 const REFERENCE: [(&str, &[&str]); 5] = [

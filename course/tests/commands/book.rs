@@ -186,8 +186,9 @@ fn students_see_no_solution_and_no_page_for_instructors() {
         "INSTRUCTORS.md",
         "docs/teaching.md",
         "docs/teaching/midterm.md",
-        "peers/README.md",
-        "peers/solution.py",
+        "interop/README.md",
+        "solutions/README.md",
+        "solutions/gossip/solution.py",
     ];
     let mut readme = "# The course\n\n[a patch](01-counter/bugs/c1.patch)\n".to_owned();
     for file in private {

@@ -1,4 +1,4 @@
-//! Tests `cargo course explore` on a small protocol in this test binary. `peers/tests/page` explores real labs.
+//! Tests `cargo course explore` on a small protocol in this test binary. `interop/tests/page` explores real labs.
 
 #![cfg(unix)]
 

@@ -328,7 +328,8 @@ fn printed_roles(lab: &Folder, experiment: &Table) -> Result<serde_json::Value, 
 fn check_roles(lab: &Folder, subsection: &str, rows: &mut [Row]) {
     let nested = subsection.strip_prefix("[roles.").map(|name| name.trim_end_matches(']'));
     let roles = |mut keys: Table| {
-        let mut experiment = Table::new();
+        // Without this key, lab 12 would derive its `begins`, which the page describes below its table.
+        let mut experiment = with(Table::new(), "faults", Vec::<String>::new().into());
         if let Some(protocol) = keys.remove("protocol") {
             experiment.insert("protocol".into(), protocol);
         }

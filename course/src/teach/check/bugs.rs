@@ -20,10 +20,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The directories outside the labs whose patches the slow suites of CI apply to the whole workspace.
-const OTHER_PATCHES: [&str; 2] = ["simnet/mutants", "peers/designs/patches"];
+const OTHER_PATCHES: [&str; 2] = ["simnet/mutants", "solutions/designs/patches"];
 
 /// A patch of a slow suite whose paths are relative to its own directory.
-const CAPSTONE_PATCH: &str = "peers/capstone/mistakes.patch";
+const CAPSTONE_PATCH: &str = "solutions/capstone/mistakes.patch";
 
 /// The remedy for a patch that `--fix` cannot repair.
 const BY_HAND: &str = "make the change by hand, regenerate the diff with `git diff`, and keep the header";

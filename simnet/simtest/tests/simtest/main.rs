@@ -1,4 +1,4 @@
-//! Tests of the library and the program. Those that need Python are in `peers/tests/simtest/`.
+//! Tests of the library and the program. Those that need Python are in `interop/tests/simtest/`.
 
 mod check;
 mod command_line;

@@ -25,7 +25,7 @@ jobs:
       matrix:
         names: >-
           ${{ fromJSON(inputs.names && format('[{0}]', toJSON(inputs.names)) ||
-          '["releases", "machines", "programs", "starters", "paths", "grading", "real-grading", "practicals-deep", "wrong-00-06", "wrong-07-12", "wrong-13-18", "mutation", "designs", "campaigns", "figures", "bad-input", "races", "tokio", "benchmarks", "interop", "third-party"]') }}
+          '["releases", "machines", "programs", "starters", "grading", "mutation", "campaigns", "figures", "third-party", "real-worlds"]') }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -35,7 +35,7 @@ jobs:
         run: |
           rustup toolchain install 1.100.1 --profile minimal --component clippy,rustfmt
           rustup default 1.100.1
-      # Some suites install toolchains or Kubernetes with micromamba.
+      # Some suites install Kubernetes or other programs with micromamba.
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba

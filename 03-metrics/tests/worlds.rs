@@ -87,7 +87,7 @@ fn mininet_latency_includes_the_delay_of_the_path() {
 }
 
 #[test]
-#[ignore = "needs Mininet and 4 minutes; run: .ci/deep long-partition"]
+#[ignore = "needs Mininet and 4 minutes; run: .ci/deep system-faults"]
 fn long_partition_loses_no_message() {
     // The messages fill the buffers during the partition, so that the subscriber also looks stalled.
     let experiment = r#"

@@ -23,7 +23,7 @@ ONE_OF_EACH = {"proposers": 1, "acceptors": 1, "learners": 0, "values": ["red"]}
 THREE_ACCEPTORS = {**ONE_OF_EACH, "acceptors": 3}
 TO_A1 = {"from": ["p1"], "to": ["a1"]}
 
-# `.ci/deep old-python` runs this file on Python 3.8.
+# `.ci/deep mininet-rest` runs this file on Python 3.8.
 Json = Dict[str, Any]
 
 

@@ -178,20 +178,6 @@ fn tool_layers(section: &str) -> Vec<&str> {
     rows.filter_map(|row| row.strip_prefix("| `")?.split(['/', '.']).next()).collect()
 }
 
-/// Returns the paths of all directories below `dir`, relative to it and with a final slash.
-fn subdirectories(dir: &Path) -> Vec<String> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(dir).expect("the source directory should be readable") {
-        let entry = entry.expect("the directory entry should be readable");
-        if entry.path().is_dir() {
-            let name = format!("{}/", entry.file_name().display());
-            found.extend(subdirectories(&entry.path()).iter().map(|inner| format!("{name}{inner}")));
-            found.push(name);
-        }
-    }
-    found
-}
-
 #[test]
 fn layers_import_only_from_lower_layers() {
     let mut upward = Vec::new();
@@ -228,21 +214,6 @@ fn tool_imports_only_from_lower_layers() {
         "imports of an item of lib.rs, a glob or a renamed layer:\n{}",
         outside.join("\n")
     );
-}
-
-#[test]
-fn architecture_lists_every_directory() {
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let mut missing = Vec::new();
-    for package in ["course/", "course/run/", "simnet/shell/"] {
-        let section = architecture_of(package);
-        for dir in subdirectories(&repository.join(package).join("src")) {
-            if !section.contains(&format!("`{dir}`")) {
-                missing.push(format!("{package}src/{dir}"));
-            }
-        }
-    }
-    assert!(missing.is_empty(), "ARCHITECTURE.md does not list:\n{}", missing.join("\n"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Fuzzes the network and disk decoders: none may panic, or allocate memory based on an untrusted length
 //! field.
 //!
-//! Each decoder gets 10,000 inputs from fixed seeds. `.ci/deep mutations` sets `SIMNET_MUTATIONS` to try more.
+//! Each decoder gets 10,000 inputs from fixed seeds. `.ci/deep bad-input` sets `SIMNET_MUTATIONS` to try more.
 #![cfg(feature = "local")]
 
 use simnet::NodeId;

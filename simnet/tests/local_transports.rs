@@ -363,7 +363,7 @@ fn a_replaced_connection_is_closed_instead_of_delivering_out_of_order() {
 /// A socket filter that drops every packet imitates an outage, because the kernel then acknowledges nothing.
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "needs CAP_NET_ADMIN on recent kernels, to attach a filter to a TCP socket; run: .ci/deep silent-peer"]
+#[ignore = "needs CAP_NET_ADMIN on recent kernels, to attach a filter to a TCP socket; run: .ci/deep system-faults"]
 fn both_ends_close_a_connection_that_has_gone_silent() {
     use socket2::{SockFilter, SockRef};
     const BPF_RETURN: u16 = 6;

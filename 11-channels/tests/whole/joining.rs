@@ -282,7 +282,7 @@ fn unreachable_node_is_reported_once_for_each_outage() {
 
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "needs network namespaces; `.ci/deep 11-joiner` runs it"]
+#[ignore = "needs network namespaces; `.ci/deep system-faults` runs it"]
 fn joiner_is_refused_if_the_cluster_cannot_reach_it() {
     // The contact and the joiners are on two machines, which share only the network 10.9.0.0/24.
     let script = r#"

@@ -1,6 +1,6 @@
 //! Tests the teaching material besides the labs: exams, slides and autograder packages.
 
-use crate::fixture::Fixture;
+use crate::fixture::{Fixture, shell};
 
 const QUESTIONS: &str = r#"
 [[question]]
@@ -284,4 +284,31 @@ fn autograder_takes_a_moved_module_and_an_external_program_and_names_an_unused_f
     assert!(printed.contains("::Points 6/6"), "{printed}");
     let summary = std::fs::read_to_string(summary).unwrap();
     assert!(summary.starts_with("**This score may be too low:** src/spare.rs is not compiled"), "{summary}");
+}
+
+#[test]
+fn directory_of_solutions_reaches_no_starter_book_or_package() {
+    const SECRET: &str = "secret_of_the_capstone";
+    let course = Fixture::new();
+    for file in ["solutions/README.md", "solutions/capstone/src/main.rs", "solutions/gossip/solution.py"] {
+        course.write(file, SECRET);
+    }
+    course
+        .write("README.md", "# The course\n\n[a](solutions/README.md) [b](solutions/capstone/src/main.rs)\n");
+    let out = Fixture::empty();
+    let path = |name: &str| out.path(name).display().to_string();
+
+    course.course(&["starter", &path("starter"), "--solved", "01"]).expect(0, &[]);
+    course.course(&["book", "--out", &path("book")]).expect(0, &[]);
+    for (kind, name) in
+        [("github", "starter"), ("classroom50", "classroom"), ("gradescope", "gradescope.zip")]
+    {
+        course.course(&["grade", "--package", kind, "--lab", "01", "--out", &path(name)]).expect(0, &[]);
+    }
+
+    let mut archive = zip::ZipArchive::new(std::fs::File::open(path("gradescope.zip")).unwrap()).unwrap();
+    archive.extract(path("gradescope")).unwrap();
+    let search = |text: &str| shell(out.root(), &format!("grep -rl {text} . | cut -d/ -f2 | sort -u")).stdout;
+    assert_eq!(search("counter"), "book\nclassroom\ngradescope\ngradescope.zip\nstarter\n");
+    assert_eq!(search(SECRET), "");
 }

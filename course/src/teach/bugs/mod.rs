@@ -11,6 +11,8 @@ pub mod patch;
 pub mod repair;
 mod score;
 mod shared_build;
+#[cfg(test)]
+mod type_check;
 pub mod variant;
 
 use crate::feedback::coverage;

@@ -15,6 +15,7 @@ use course_run::limits::Clock;
 use course_run::show;
 use simnet::text::warn;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::OnceLock;
 
 /// A wrong solution that changes only the bodies of functions.
@@ -38,40 +39,14 @@ impl<'a> SharedBuild<'a> {
     pub fn new(copy: &'a ScratchCopy<'a>, bugs: &[&'a Bug], reference: &TestRun) -> Result<Self> {
         let practical = reference.selected().find_map(|test| test.package.as_deref());
         let package = practical.map_or(copy.lab.folder.name.clone(), |package| copy.lab.file(package));
-        let original = copy.tree_for(reference);
-        let mut switched: Vec<Switched> =
-            bugs.iter().filter_map(|bug| Switched::of(bug, original, &package)).collect();
-
-        // The compiler checks borrows only in functions without type errors, so this may take a few rounds.
-        loop {
-            let count = show::count(switched.len(), "wrong solution");
-            warn(format_args!("{:>12} {package} with {count} in one build", "Building"));
-            let mut tree = original.clone();
-            let locations = insert(&mut tree, &package, &switched)?;
-            tree::write(&copy.root, &tree)?;
-
-            let built = OnceLock::new();
-            let errors = match copy.run_reference(&TestRun { built: Some(&built), ..reference.clone() })? {
-                Report::NotBuilt(errors) => errors,
-                Report::Ran { .. } => {
-                    let bugs = switched.iter().map(|switched| switched.bug).collect();
-                    return Ok(SharedBuild { copy, bugs, built });
-                }
-            };
-
-            let mut invalid = Vec::new();
-            for (file, line) in switch::error_locations(&errors) {
-                // The compiler names the files of a practical relative to its package.
-                let path = if practical.is_some() { format!("{package}/{file}") } else { file };
-                invalid.extend(switch::mutant_at(&locations, &path, line).map(|index| switched[index].bug));
+        let built = OnceLock::new();
+        let bugs = compile(&copy.root, copy.tree_for(reference), &package, bugs, || {
+            match copy.run_reference(&TestRun { built: Some(&built), ..reference.clone() })? {
+                Report::NotBuilt(errors) => Ok(Some(errors)),
+                Report::Ran { .. } => Ok(None),
             }
-            ensure!(!switched.is_empty(), "the reference solution does not compile:\n{errors}");
-            if invalid.is_empty() {
-                // Any of the patches can cause an error outside their arms.
-                switched.clear();
-            }
-            switched.retain(|switched| !invalid.contains(&switched.bug));
-        }
+        })?;
+        Ok(SharedBuild { copy, bugs, built })
     }
 
     /// Tests the wrong solution with this `index` in [`Self::bugs`].
@@ -84,6 +59,44 @@ impl<'a> SharedBuild<'a> {
             ..self.copy.tests_for(&[bug])
         };
         Ok(self.copy.test_bug(bug, &test_run)?.timed(&clock))
+    }
+}
+
+/// Writes the `original` files to `root`, with as many of `bugs` as compile together in the directory `package`. Returns
+/// those, in the order of their indices. `build` compiles the package, and returns the compiler's errors if it fails.
+pub fn compile<'a>(
+    root: &Path,
+    original: &Tree,
+    package: &str,
+    bugs: &[&'a Bug],
+    build: impl Fn() -> Result<Option<String>>,
+) -> Result<Vec<&'a Bug>> {
+    let mut switched: Vec<Switched> =
+        bugs.iter().filter_map(|bug| Switched::of(bug, original, package)).collect();
+
+    // The compiler checks borrows only in functions without type errors, so this may take a few rounds.
+    loop {
+        let count = show::count(switched.len(), "wrong solution");
+        warn(format_args!("{:>12} {package} with {count} in one build", "Building"));
+        let mut tree = original.clone();
+        let locations = insert(&mut tree, package, &switched)?;
+        tree::write(root, &tree)?;
+        let Some(errors) = build()? else {
+            return Ok(switched.iter().map(|switched| switched.bug).collect());
+        };
+        ensure!(!switched.is_empty(), "the reference solution does not compile:\n{errors}");
+
+        let mut invalid = Vec::new();
+        for (file, line) in switch::error_locations(&errors) {
+            // The compiler names the files of a practical relative to its package.
+            let path = if file.starts_with("src/") { format!("{package}/{file}") } else { file };
+            invalid.extend(switch::mutant_at(&locations, &path, line).map(|index| switched[index].bug));
+        }
+        if invalid.is_empty() {
+            // Any of the patches can cause an error outside their arms.
+            switched.clear();
+        }
+        switched.retain(|switched| !invalid.contains(&switched.bug));
     }
 }
 

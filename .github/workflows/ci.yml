@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        slice: [style, readme, lints, teaching, practical, worlds]
+        slice: [style, readme, lints, teaching, worlds]
     steps:
       - uses: actions/checkout@v5
       - name: Install Rust

@@ -33,7 +33,7 @@ SHARED_COMMANDS = {"run", "simulate", "check", "search", "node", "nodes", "help"
 
 # The commands that `CASES` omits. A new command must be added to one of the three.
 TAKES_NO_LAB = {"labs", "progress", "merge", "book", "reset", "help"}
-# These need a lab's graded tests. `real_grading.py` and the suite `bugs` try them on every lab.
+# These need a lab's graded tests. `real_grading.py` and the suite `bugs` try them.
 NEEDS_GRADED_TESTS = {"test", "score", "watch", "submit", "grade", "interview", "bugs"}
 
 

@@ -21,8 +21,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BASE = ROOT / "target" / "compare-search"
 COPY = BASE / "ws"
-README = ROOT / "peers" / "designs" / "README.md"
-EVENTS = ROOT / "peers" / "designs" / "search-events.txt"
+README = ROOT / "solutions" / "designs" / "README.md"
+EVENTS = ROOT / "solutions" / "designs" / "search-events.txt"
 LABS = ["10-raft", "13-multipaxos"]
 # The limit for one build or one measurement, in seconds.
 TIMEOUT = 1800

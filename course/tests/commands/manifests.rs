@@ -101,7 +101,7 @@ fn starter_has_the_student_docs_and_figures_without_dead_links() {
     course.write("docs/commands.md", "[terms](glossary.md#glossary), [grading](teaching.md)\n");
     course.write("01-counter/figures/steps.svg", "<svg/>\n");
     let live_links = "![steps](figures/steps.svg), [commands](../docs/commands.md)";
-    append(&course, "01-counter/README.md", &format!("{live_links}, [peers](../peers/README.md)\n"));
+    append(&course, "01-counter/README.md", &format!("{live_links}, [peers](../interop/README.md)\n"));
 
     let starter = starter_of(&course);
     assert!(!starter.path().join("docs/teaching.md").exists());

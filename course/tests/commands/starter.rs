@@ -397,7 +397,7 @@ fn real_starter_has_the_capstone_and_simtest_only_with_the_labs_for_them() {
     course_in(course, &["starter", folder, "--add", "06", "--add", "15"]).expect(0, &[]);
     assert!(out.join("capstone/judge.sh").is_file() && out.join("simnet/simtest/Cargo.toml").is_file());
     assert!(fs::read_to_string(out.join("README.md")).unwrap().contains("(capstone/README.md)"));
-    assert!(!out.join("peers").exists(), "the starter has the capstone's solution");
+    assert!(!out.join("solutions").exists(), "the starter has the capstone's solution");
 }
 
 #[test]

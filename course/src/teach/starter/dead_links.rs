@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::path::Path;
 
 /// What the course's own labs link to, although a starter may lack it. They also link to other labs.
-const OPTIONAL_TARGETS: [&str; 5] = ["UPGRADING.md", "capstone", "docker", "peers", "simnet"];
+const OPTIONAL_TARGETS: [&str; 5] = ["UPGRADING.md", "capstone", "docker", "interop", "simnet"];
 
 /// Replaces each link to a file or heading that `tree` lacks with the text of the link.
 ///

@@ -35,7 +35,7 @@ fn a_bug_is_caught_by_the_tests_that_its_header_names() {
 
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
-fn named_flag_runs_only_the_test_files_in_the_patch_header() {
+fn named_flag_runs_only_the_tests_in_the_patch_header() {
     let course = Fixture::new();
     course.write("01-counter/bugs/c1.patch", &patch("C1", "part_a_counts_every_step"));
     let result = course.course(&["bugs", "01", "--named"]);

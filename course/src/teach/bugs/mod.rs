@@ -27,7 +27,7 @@ use crate::workspace::tasks::{self, Task};
 use anyhow::{Context, Result, bail};
 use bug::Bug;
 use course_run::cargo::Build;
-use course_run::lab::{self, Lab, StarterResult, Test};
+use course_run::lab::{self, Lab, StarterResult};
 use course_run::limits::{self, Clock};
 use course_run::workspace::{Workspace, files};
 use course_run::{running, show};
@@ -60,8 +60,7 @@ pub struct Args {
     /// The timeout for all tests of one wrong solution or variant
     #[arg(long, visible_alias = "timeout", value_name = "SECONDS", default_value_t = DEFAULT_LIMIT_SECONDS, value_parser = simnet::lab::duration_flag::whole_seconds(..))]
     pub limit: u64,
-    /// Build and run only the test files that have a test named in the patch's header, or one that could fail before
-    /// those (faster)
+    /// Run only the tests that the patch's header names, and those that could fail before them (faster)
     #[arg(long, conflicts_with = "check")]
     named: bool,
     /// Run the lab's model checker, with the bounds in the patch's header, instead of the tests
@@ -147,7 +146,7 @@ pub struct ScratchCopy<'a> {
     tree_without_binary: &'a Tree,
     /// The test files that run the lab's binary, and so cannot be built from `tree_without_binary`.
     uses_program: &'a BTreeSet<&'a str>,
-    /// Whether to build only the test files that the patch's header refers to.
+    /// Whether to run only the tests that [`needed_tests`] returns.
     named: bool,
     /// The timeout for testing or model checking one bug.
     pub limit: Duration,
@@ -376,10 +375,8 @@ impl ScratchCopy<'_> {
             _ => self.lab,
         };
         let names: BTreeSet<&str> = bugs.iter().flat_map(|bug| needed_tests(lab, bug)).collect();
-        let is_selected = |test: &&Test| !self.named || names.contains(test.name.as_str());
-        let files: BTreeSet<&str> = lab.graded().filter(is_selected).map(|test| &*test.file).collect();
-        let tests = lab.graded().filter(|test| files.contains(&*test.file));
-        TestRun { lab, tests: tests.map(|test| &*test.name).collect(), ..self.all_tests() }
+        let tests = lab.graded().map(|test| &*test.name).filter(|name| !self.named || names.contains(name));
+        TestRun { lab, tests: tests.collect(), ..self.all_tests() }
     }
 
     /// Returns the unpatched files, including the lab's binary only if the selected tests need it.

@@ -26,6 +26,8 @@ ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
 SEEDS = range(int(os.environ.get("SIMNET_SEEDS", "3")))
 SECOND = 1_000_000
+# The rows that the measures of outages leave out.
+SECONDARY_KINDS = {"Sent to Settled", "Attempt to Done", "Audit to Done"}
 
 Json = dict[str, Any]
 
@@ -126,7 +128,7 @@ class Run:
         self.silence = reported_silence(self.times)
         self.rows: list[Row] = []
         for row in rows:
-            if row["outcome"] != "skipped" and row["kind"] != "Sent to Settled":
+            if row["outcome"] != "skipped" and row["kind"] not in SECONDARY_KINDS:
                 start = int(row["start_us"])
                 end = int(row["end_us"] or self.times["end_us"])
                 self.rows.append(Row(row["kind"], row["node"], row["receiver"], start, end, row["outcome"]))

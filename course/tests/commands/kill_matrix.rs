@@ -43,6 +43,10 @@ fn named_flag_runs_only_the_tests_in_the_patch_header() {
     for not_asked in ["part_b_undo_is_exact", "tests of provided code"] {
         assert!(!result.stdout.contains(not_asked), "{}", result.stdout);
     }
+
+    // The next test of the same file would catch the bug.
+    course.write("01-counter/bugs/c1.patch", &patch("C1", "part_a_begins_at_zero"));
+    course.course(&["bugs", "01", "--named"]).expect(1, &["UNEXPECTED: survived: no test failed"]);
 }
 
 #[test]
@@ -92,7 +96,7 @@ fn surviving_or_invalid_wrong_solutions_are_errors() {
         1,
         &[
             "UNEXPECTED: tests in `Caught-by` passed: part_a_begins_at_zero",
-            "UNEXPECTED: survived: every test passed",
+            "UNEXPECTED: survived: no test failed",
             "UNEXPECTED: the patch does not apply",
             "UNEXPECTED: does not compile",
             "UNEXPECTED: no test in `Caught-by` failed with \"an unknown invariant\"",

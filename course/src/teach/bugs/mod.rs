@@ -565,7 +565,7 @@ fn judge(bug: &Bug, tests: &[Graded], trial: &mut Trial, limit: Duration) -> Opt
         ));
     }
     if trial.caught_by.is_empty() {
-        return Some("survived: every test passed".to_owned());
+        return Some("survived: no test failed".to_owned());
     }
     if !passed_unexpectedly.is_empty() {
         return Some(format!("tests in `Caught-by` passed: {}", passed_unexpectedly.join(", ")));

@@ -2,9 +2,10 @@
 
 use crate::sweep;
 use anyhow::{Context, Result, bail};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use simnet::text::quoted;
 use simnet::topology::Topology;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -13,9 +14,8 @@ const SHAPE_KEYS: [&str; 5] = ["kind", "hosts", "depth", "fanout", "networks"];
 /// The keys of `[topology]` that name the links or hosts of one shape.
 const NAMING_KEYS: [&str; 4] = ["links", "cuts", "queues", "traffic"];
 
-/// The names that `cargo course topo` accepts for the number of hosts, besides `k`. In Mininet, the `n` of `linear` is
-/// the number of hosts per switch.
-const HOSTS_ALIASES: [&str; 2] = ["n", "hosts"];
+/// The number of switches of `linear,n=N`, which is Mininet's default for `k`.
+const DEFAULT_SWITCHES: u32 = 2;
 
 /// One of Mininet's built-in topologies.
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ pub struct Shape {
 impl Shape {
     /// Returns whether the shape has one host for each node, because it gives no number.
     pub fn has_host_per_node(&self) -> bool {
-        self.keys["kind"] != "tree" && !self.keys.contains_key("hosts")
+        self.keys["kind"] != "tree" && self.keys.len() == 1
     }
 
     /// Returns the shape that the `parameters` of a saved run describe, if it is one of Mininet's.
@@ -73,55 +73,103 @@ pub fn is_shape_key(key: &str) -> bool {
 impl FromStr for Shape {
     type Err = String;
 
-    /// Like [`Shape::with_aliases`], but refuses the aliases, because `mn` would build another network.
+    /// Like [`Shape::with_links`], but refuses a shape that needs a list of links, which a study cannot save.
     fn from_str(text: &str) -> Result<Self, String> {
-        let shape = Shape::with_aliases(text)?;
-        for (name, number) in text.split(',').filter_map(|part| part.split_once('=')) {
-            if HOSTS_ALIASES.contains(&name) {
-                let kind = shape.keys["kind"].as_str().unwrap_or_default();
-                return Err(format!(
-                    "in Mininet, `{name}` is not the total number of hosts, got `{text}`; next: write {kind},{number} for {number} hosts"
-                ));
-            }
+        let shape = Shape::with_links(text)?;
+        if shape.keys.contains_key("links") {
+            return Err(format!(
+                "a line with several hosts per switch needs an experiment file, got `{text}`; \
+                 next: generate one with cargo course topo LAB -t {text}"
+            ));
         }
         Ok(shape)
     }
 }
 
 impl Shape {
-    /// Parses a shape in which `n=` and `hosts=` mean the same as Mininet's `k=`.
+    /// Parses a shape. A line with several hosts per switch becomes a `custom` topology, which lists its links.
     ///
     /// # Errors
     /// Fails if `text` is not a shape, or exceeds the limits of a topology.
-    pub fn with_aliases(text: &str) -> Result<Self, String> {
-        let wrong = || format!("a shape must be single,N or linear,N or tree,fanout=N,depth=N, got `{text}`");
-        let (kind, rest) = text.split_once(',').unwrap_or((text, ""));
-        let names: &[&str] = match kind {
-            "single" | "linear" => &["hosts"],
-            // This is the order of the positional arguments in `mn`.
-            "tree" => &["depth", "fanout"],
-            _ => return Err(format!("{}; next: {}", wrong(), import_advice(text))),
+    pub fn with_links(text: &str) -> Result<Self, String> {
+        let kind = text.split(',').next().unwrap_or_default();
+        // The names are in the order of the positional arguments in `mn`.
+        let (names, example): (&[&str], _) = match kind {
+            "single" => (&["k"], "single,3 for 3 hosts"),
+            "linear" => {
+                (&["k", "n"], "linear,3 for 3 switches with one host each, or linear,3,2 for 2 hosts each")
+            }
+            "tree" => (&["depth", "fanout"], "tree,depth=2,fanout=3 for 9 hosts"),
+            _ => {
+                return Err(format!(
+                    "a shape must be single,N or linear,N or tree,fanout=N,depth=N, got `{text}`; next: {}",
+                    import_advice(text)
+                ));
+            }
         };
+        let numbers = parameters(text, names)
+            .map_err(|error| format!("{error}, got `{text}`; next: write {example}"))?;
 
         let mut keys = Map::from_iter([("kind".to_owned(), kind.into())]);
-        for (index, part) in rest.split(',').filter(|part| !part.is_empty()).enumerate() {
-            let (name, number) = match part.split_once('=') {
-                Some(("k" | "n", number)) if kind != "tree" => ("hosts", number),
-                Some(named) => named,
-                None => (*names.get(index).ok_or_else(wrong)?, part),
-            };
-            let number: u32 = number.parse().map_err(|_| wrong())?;
-            if !names.contains(&name) || keys.contains_key(name) {
-                return Err(wrong());
+        if let Some(&hosts_per_switch) = numbers.get("n") {
+            let switches = numbers.get("k").copied().unwrap_or(DEFAULT_SWITCHES);
+            keys.insert("hosts".to_owned(), switches.saturating_mul(hosts_per_switch).into());
+            check_limits(&keys)?;
+            if hosts_per_switch > 1 {
+                keys = line_with_links(switches, hosts_per_switch);
             }
-            keys.insert(name.to_owned(), number.into());
+        } else {
+            for (name, number) in numbers {
+                let key = if name == "k" { "hosts" } else { name };
+                keys.insert(key.to_owned(), number.into());
+            }
+            check_limits(&keys)?;
         }
-
-        // Building the network checks the limits of the numbers.
-        let topology: Topology = serde_json::from_value(keys.clone().into()).map_err(|_| wrong())?;
-        topology.graph(1)?;
         Ok(Shape { text: text.to_owned(), keys })
     }
+}
+
+/// Assigns the arguments of the shape `text` to the parameters `names`. As in `mn`, the arguments without a name go
+/// to the first parameters, even if they follow a named one.
+fn parameters<'a>(text: &'a str, names: &[&'a str]) -> Result<BTreeMap<&'a str, u32>, String> {
+    let mut positional_names = names.iter().copied();
+    let mut numbers = BTreeMap::new();
+    for argument in text.split(',').skip(1) {
+        let (name, value) = match argument.split_once('=') {
+            Some(named) => named,
+            None => (positional_names.next().unwrap_or_default(), argument),
+        };
+        if !names.contains(&name) {
+            return Err(format!("this shape takes only `{}`", names.join("` and `")));
+        }
+        let Ok(number) = value.parse() else { return Err(format!("`{name}` must be a number")) };
+        if numbers.insert(name, number).is_some() {
+            return Err(format!("`{name}` must have only one value"));
+        }
+    }
+    Ok(numbers)
+}
+
+/// Checks the numbers in the `keys` of a `[topology]`, by building its network.
+fn check_limits(keys: &Map<String, Value>) -> Result<(), String> {
+    let topology: Topology =
+        serde_json::from_value(keys.clone().into()).map_err(|error| error.to_string())?;
+    topology.graph(1)?;
+    Ok(())
+}
+
+/// Returns the keys of a line of switches. The hosts have Mininet's names and order: `h1s1`, `h1s2`, …, `h2s1`, ….
+fn line_with_links(switches: u32, hosts_per_switch: u32) -> Map<String, Value> {
+    let mut links = Vec::new();
+    for host in 1..=hosts_per_switch {
+        for switch in 1..=switches {
+            links.push(json!({"link": format!("h{host}s{switch}-s{switch}")}));
+        }
+    }
+    for switch in 1..switches {
+        links.push(json!({"link": format!("s{switch}-s{}", switch + 1)}));
+    }
+    Map::from_iter([("kind".to_owned(), "custom".into()), ("links".to_owned(), links.into())])
 }
 
 /// Says how to use the network `text`, which is a file or another of Mininet's topologies.
@@ -143,7 +191,6 @@ impl fmt::Display for Shape {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     fn applied(shape: &str, topology: Value) -> Result<Value> {
         let mut experiment = Map::from_iter([("topology".to_owned(), topology)]);
@@ -159,22 +206,50 @@ mod tests {
             ("linear,k=20", json!({"kind": "linear", "hosts": 20})),
             ("tree,fanout=3,depth=2", json!({"kind": "tree", "depth": 2, "fanout": 3})),
             ("tree,2,3", json!({"kind": "tree", "depth": 2, "fanout": 3})),
+            ("tree,fanout=3,2", json!({"kind": "tree", "depth": 2, "fanout": 3})),
+            ("linear,5,1", json!({"kind": "linear", "hosts": 5})),
+            ("linear,n=1", json!({"kind": "linear", "hosts": 2})),
         ] {
             assert_eq!(applied(text, json!({})).unwrap(), keys);
         }
-        for text in
-            ["", "ring,3", "single,x", "single,3,4", "tree,depth=1,depth=2", "tree,hosts=3", "linear,-1"]
-        {
-            assert!(text.parse::<Shape>().unwrap_err().contains(&format!("got `{text}`")));
-        }
-        assert!("tree,8,100".parse::<Shape>().unwrap_err().contains("at most 10000 hosts"));
     }
 
     #[test]
-    fn names_that_differ_from_mininet_are_only_aliases() {
-        for text in ["linear,n=3", "single,n=3", "linear,hosts=3"] {
-            assert!(text.parse::<Shape>().unwrap_err().ends_with(",3 for 3 hosts"), "{text}");
-            assert_eq!(Shape::with_aliases(text).unwrap().keys["hosts"], 3);
+    fn other_parameters_get_a_remedy() {
+        for text in [
+            "",
+            "ring,3",
+            "single,x",
+            "single,3,4",
+            "single,n=3",
+            "linear,hosts=3",
+            "linear,-1",
+            "linear,,3",
+            "tree,depth=1,depth=2",
+            "tree,depth=2,3",
+            "tree,hosts=3",
+        ] {
+            let error = Shape::with_links(text).unwrap_err();
+            assert!(error.contains(&format!("got `{text}`; next: ")), "{error}");
+        }
+    }
+
+    #[test]
+    fn sizes_have_limits() {
+        for text in ["tree,8,100", "linear,3,0", "linear,0,3", "linear,101,100", "linear,65536,65536"] {
+            let error = Shape::with_links(text).unwrap_err();
+            assert!(error.contains("10000"), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn n_is_the_hosts_per_switch() {
+        let links = ["h1s1-s1", "h1s2-s2", "h2s1-s1", "h2s2-s2", "h3s1-s1", "h3s2-s2", "s1-s2"];
+        let expected = json!({"kind": "custom", "links": links.map(|link| json!({"link": link}))});
+
+        for text in ["linear,n=3", "linear,2,3", "linear,n=3,2", "linear,k=2,n=3"] {
+            assert_eq!(Value::from(Shape::with_links(text).unwrap().keys), expected, "{text}");
+            assert!(text.parse::<Shape>().unwrap_err().ends_with(&format!("topo LAB -t {text}")));
         }
     }
 

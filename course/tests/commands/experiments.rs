@@ -118,6 +118,17 @@ fn topo_starts_nodes_on_their_hosts_with_the_client_last() {
 }
 
 #[test]
+fn topo_puts_several_hosts_on_each_switch_of_a_line() {
+    let course = Course::new();
+
+    course.run("topo -t linear,n=3 -o net").expect(0, &["6 hosts, 2 switches"]);
+    course.run("topo 01 -t linear,3,2 --delay 5ms -o net").expect(0, &["6 hosts, 3 switches"]);
+
+    let diagram = course.course.read("net/network.dot");
+    assert!(diagram.contains("  h2s3 -- s3 [label=\"5ms\"]\n"), "{diagram}");
+}
+
+#[test]
 fn topo_generates_commands_for_the_middleware() {
     let Course { course, .. } = &Course::new();
     course

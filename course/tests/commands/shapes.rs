@@ -156,6 +156,7 @@ fn wrong_guesses_get_the_right_spelling() {
         ("--link tc,bw=1 --sweep topology.rate=2mbit", "would replace --link"),
         ("--topo my.py", "topo --import my.py"),
         ("--topo Abilene.graphml", "topo --import Abilene.graphml"),
+        ("--topo linear,3,2", "topo LAB -t linear,3,2"),
         ("--topo torus,3,3", "topo --import FILE.py --topo torus,3,3"),
     ] {
         let output = course(&format!("run 07 {flags}"), &[]);

@@ -22,8 +22,8 @@ pub struct Shape {
     /// The number of children per switch; at depth 1, these are hosts
     #[arg(short, long, value_name = "N", default_value_t = 2)]
     fanout: u32,
-    /// Use a Mininet topology without routers instead: `single,N`, `linear,N` or `tree,fanout=N,depth=N`. With
-    /// --import FILE.py: the topology in that file and its arguments, as for `mn --topo`
+    /// Use a Mininet topology without routers instead: `single,N`, `linear,N`, `linear,SWITCHES,HOSTS_PER_SWITCH` or
+    /// `tree,fanout=N,depth=N`. With --import FILE.py: the topology in that file and its arguments, as for `mn --topo`
     #[arg(short, long, value_name = "SHAPE", conflicts_with_all = ["networks", "lans", "switches", "depth", "fanout"])]
     pub topo: Option<String>,
 }
@@ -40,7 +40,7 @@ impl Shape {
             ("fanout", fanout),
         ];
         let Some(text) = topo else { return Ok(table([("networks", table(counts))])) };
-        let shape = shape::Shape::with_aliases(text).map_err(|error| anyhow!("--topo: {error}"))?;
+        let shape = shape::Shape::with_links(text).map_err(|error| anyhow!("--topo: {error}"))?;
         ensure!(
             has_nodes || !shape.has_host_per_node(),
             "--topo {text} has one host per node, but there are no nodes; next: name a lab, or write {text},N"

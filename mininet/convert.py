@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Converts a Mininet `Topo` class into an experiment's `[topology]`, for `cargo course topo --import`.
+"""Converts a Mininet script or `Topo` class into a `[topology]`, for `cargo course topo --import`.
 
     convert.py FILE NAME,ARGS [ARGUMENT…]
 
@@ -13,8 +13,9 @@ from __future__ import annotations
 import json
 import os
 import re
+import signal
 import sys
-from typing import Any
+from typing import Any, NoReturn
 
 # Starters check that provided directories are unchanged, so do not write `__pycache__` here.
 sys.dont_write_bytecode = True
@@ -26,6 +27,8 @@ namespaces.require_mininet("importing a Python topology")
 from mininet.topo import Topo
 
 import custom
+import script
+import workspace
 from commands import SetupError
 
 # The options of hosts and switches that an experiment replaces with its own choice, by what they set.
@@ -70,7 +73,7 @@ def is_replaceable(cls: object) -> bool:
 def check_nodes(topo: Topo, notes: list[str]) -> None:
     """Refuses the nodes that an experiment cannot represent, and adds the ignored options to `notes`."""
     if not topo.hosts():
-        raise SetupError("the topology has no host; next: check that its class adds them in `build`")
+        raise SetupError("the topology has no host; next: add hosts with `addHost`, in a class's `build`")
     ends = [end for link in topo.links() for end in link]
     for name in topo.nodes():
         options = topo.nodeInfo(name)
@@ -146,26 +149,66 @@ def convert(topo: Topo, notes: list[str]) -> dict[str, Any]:
     }
 
 
+class Import:
+    """The import of the file at `path`. It can end at any point of the file's execution."""
+
+    def __init__(self, path: str, spec: str) -> None:
+        self.path = path
+        self.spec = spec
+        # Whatever the file prints goes to standard error.
+        self.output = os.fdopen(os.dup(sys.stdout.fileno()), "w")
+        os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
+
+    def run(self, arguments: list[str]) -> NoReturn:
+        """Imports the file's `Topo` class, or else the network that it builds as a program."""
+        recorder = script.Recorder(self.path, self.finish_script, self.refuse)
+        recorder.install()
+        try:
+            try:
+                self.finish(custom.load(self.path, self.spec, arguments))
+            except custom.NoTopoError:
+                self.finish_script(recorder.run_as_program(arguments))
+        except SetupError as error:
+            self.refuse(str(error))
+
+    def finish_script(self, topo: Topo) -> NoReturn:
+        """Like `finish`, for a network that the file has built itself."""
+        if self.spec:
+            self.refuse(
+                f"the file builds its network itself, so --topo {self.spec} has no effect; next: omit it, "
+                'or define a `Topo` class and call `Mininet` only under `if __name__ == "__main__":`'
+            )
+        self.finish(topo)
+
+    def finish(self, topo: Topo) -> NoReturn:
+        """Prints the table for `topo`, and exits without running the file's exit handlers."""
+        signal.alarm(0)
+        notes: list[str] = []
+        try:
+            table = convert(topo, notes)
+        except SetupError as error:
+            self.refuse(str(error))
+
+        sys.stdout.flush()
+        for note in [*notes, *sorted(custom.notes)]:
+            print(note, file=sys.stderr, flush=True)
+        with self.output:
+            json.dump(table, self.output)
+        os._exit(0)
+
+    def refuse(self, reason: str) -> NoReturn:
+        """Prints an error, and exits without running the file's exit handlers."""
+        sys.stdout.flush()
+        namespaces.fail(f"{self.path}: {reason}")
+
+
 def main() -> None:
     """Prints the table for the file on the command line."""
     if len(sys.argv) < 3:
         namespaces.fail("usage: convert.py FILE NAME,ARGS [ARGUMENT…]")
     path, spec, *arguments = sys.argv[1:]
-    # Whatever the file prints goes to standard error.
-    result = os.fdopen(os.dup(sys.stdout.fileno()), "w")
-    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
-
-    notes: list[str] = []
-    try:
-        table = convert(custom.load(path, spec, arguments), notes)
-    except SetupError as error:
-        sys.stdout.flush()
-        print(f"error: {path}: {error}", file=sys.stderr)
-        sys.exit(namespaces.USAGE_ERROR)
-    for note in [*notes, *sorted(custom.notes)]:
-        print(note, file=sys.stderr)
-    with result:
-        json.dump(table, result)
+    workspace.omit_programs()
+    Import(path, spec).run(arguments)
 
 
 if __name__ == "__main__":

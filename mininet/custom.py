@@ -11,9 +11,8 @@ import sys
 import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any
 
-from mininet.net import Mininet
 from mininet.topo import LinearTopo, MinimalTopo, SingleSwitchReversedTopo, SingleSwitchTopo, Topo
 from mininet.topolib import TorusTopo, TreeTopo
 from mininet.util import splitArgs
@@ -35,6 +34,8 @@ QUALITY_OPTIONS = {"bw", "delay", "jitter", "loss", "max_queue_size"}
 ADDRESS_OPTIONS = {"intfName1", "intfName2", "addr1", "addr2", "params1", "params2"}
 # The options of `addLink` that have no effect on packets, or only choose among equivalent rate limiters.
 NEUTRAL_OPTIONS = {"node1", "node2", "port1", "port2", "key", "cls", "intf", "use_htb", "use_tbf", "use_hfsc"}
+# How to use a script that builds its network itself at the prompt.
+IMPORT_ADVICE = "convert it with `cargo course topo --import FILE`, and open the resulting network.json"
 # The module name of the user's file.
 MODULE = "topology"
 HERE = Path(__file__).resolve().parent
@@ -48,6 +49,10 @@ PYTHON_2_NAMES = re.compile(
 notes: set[str] = set()
 
 
+class NoTopoError(SetupError):
+    """The file offers no `Topo` class. It may be a script that builds its network itself."""
+
+
 def load(path: str | None, spec: str, arguments: list[str]) -> Topo:
     """Executes the file at `path` with `arguments`, and builds the topology that `spec` names and configures.
 
@@ -56,14 +61,9 @@ def load(path: str | None, spec: str, arguments: list[str]) -> Topo:
     name, args, kwargs = splitArgs(spec)
     if path is not None and not os.path.isfile(path):
         raise SetupError(f"there is no file {path}")
-    try:
-        with isolated(path or "", arguments):
-            names = runpy.run_path(path, run_name=MODULE) if path else {"topos": BUILT_IN}
-            topo = choose(names, name)(*args, **kwargs)
-    except SetupError:
-        raise
-    except (Exception, SystemExit) as error:
-        raise SetupError(describe(error, path)) from None
+    with isolated(path or "", arguments):
+        names = runpy.run_path(path, run_name=MODULE) if path else {"topos": BUILT_IN}
+        topo = choose(names, name)(*args, **kwargs)
     if not isinstance(topo, Topo):
         raise SetupError(f"the topology must be a `Topo`, got a `{type(topo).__name__}`")
     return topo
@@ -71,22 +71,21 @@ def load(path: str | None, spec: str, arguments: list[str]) -> Topo:
 
 @contextlib.contextmanager
 def isolated(path: str, arguments: list[str]) -> Iterator[None]:
-    """Lets the file at `path` import its neighbors instead of our modules, but not start Mininet."""
-
-    def refuse(*_args: Any, **_kwargs: Any) -> NoReturn:
-        raise SetupError('the file starts a network; next: move that under `if __name__ == "__main__":`')
-
+    """Lets the file at `path` import its neighbors instead of our modules, and explains its exceptions."""
     files = {name: getattr(module, "__file__", None) or "" for name, module in sys.modules.items()}
     own = [name for name, file in files.items() if Path(file).parent == HERE and name != "__main__"]
     hidden = {name: sys.modules.pop(name) for name in own}
-    argv, search_path, initialize = sys.argv, sys.path, Mininet.__init__
+    argv, search_path = sys.argv, sys.path
     sys.argv = [path, *arguments]
     sys.path = [os.path.dirname(os.path.abspath(path)), *sys.path]
-    Mininet.__init__ = refuse
     try:
         yield
+    except SetupError:
+        raise
+    except (Exception, SystemExit) as error:
+        raise SetupError(describe(error, path)) from None
     finally:
-        sys.argv, sys.path, Mininet.__init__ = argv, search_path, initialize
+        sys.argv, sys.path = argv, search_path
         sys.modules.update(hidden)
 
 
@@ -99,9 +98,7 @@ def choose(names: dict[str, Any], name: str) -> Callable[..., Any]:
     }
     offered = names.get("topos") or classes
     if not offered:
-        raise SetupError(
-            "the file has no subclass of `Topo`; next: move its `add…` calls into the `build` of one"
-        )
+        raise NoTopoError(f"the file has no subclass of `Topo`; next: {IMPORT_ADVICE}")
     if not name and len(offered) == 1:
         name = next(iter(offered))
     maker: Callable[..., Any] | None = {**classes, **offered}.get(name)
@@ -111,20 +108,27 @@ def choose(names: dict[str, Any], name: str) -> Callable[..., Any]:
     return maker
 
 
-def describe(error: BaseException, path: str | None) -> str:
+def place(stack: traceback.StackSummary, path: str) -> str:
+    """Returns the innermost line of the file at `path` in `stack`, as the prefix of a message."""
+    lines = [frame.lineno for frame in stack if frame.filename == path]
+    return f"line {lines[-1]}: " if lines else ""
+
+
+def describe(error: BaseException, path: str) -> str:
     """Describes an exception of the user's file, with its line and a likely remedy."""
-    lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
-    place = f"line {lines[-1]}: " if lines else ""
+    line = place(traceback.extract_tb(error.__traceback__), path)
     remedy = ""
     if isinstance(error, SystemExit):
-        return f"{place}the file exits with `{error.code}`; next: pass the script's own arguments after `--`"
+        return f"{line}the file exits with `{error.code}`; next: pass the script's own arguments after `--`"
+    if isinstance(error, EOFError):
+        return f"{line}the file reads input; next: remove that, or use the arguments after `--` instead"
     if isinstance(error, TypeError) and PYTHON_2_DIVISION.search(str(error)):
         remedy = "; next: in Python 3, `k/2` is a float, so write `k//2`"
     elif isinstance(error, SyntaxError) or PYTHON_2_NAMES.search(str(error)):
         remedy = "; next: correct the file, or convert it to Python 3"
     elif isinstance(error, TypeError) and "argument" in str(error):
         remedy = "; next: check the arguments in --topo NAME,ARGS"
-    return f"{place}{type(error).__name__}: {error}{remedy}"
+    return f"{line}{type(error).__name__}: {error}{remedy}"
 
 
 def microseconds(value: object) -> int:

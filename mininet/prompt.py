@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import argparse
 import sys
-from typing import Any
+from typing import Any, NoReturn
+from unittest import mock
 
 # Starters check that provided directories are unchanged, so do not write `__pycache__` here.
 sys.dont_write_bytecode = True
@@ -78,6 +79,11 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     return options, sys.argv[end + 1 :]
 
 
+def refuse_network(*_args: Any, **_kwargs: Any) -> NoReturn:
+    """Replaces `Mininet(…)` while the topology's file is executed."""
+    raise SetupError(f"the file starts a network; next: {custom.IMPORT_ADVICE}")
+
+
 def load(options: argparse.Namespace, arguments: list[str]) -> Topo:
     """Builds the topology, with each link's settings in its option `experiment`."""
     if options.file and options.file.endswith(".json"):
@@ -86,7 +92,8 @@ def load(options: argparse.Namespace, arguments: list[str]) -> Topo:
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise SetupError(f"expected a network that `cargo course topo` has written: {error!r}") from None
 
-    topo = custom.load(options.file, options.topo, arguments)
+    with mock.patch.object(Mininet, "__init__", refuse_network):
+        topo = custom.load(options.file, options.topo, arguments)
     links = topo.links(withInfo=True)
     if any("experiment" in link_options for _, _, link_options in links):
         return topo

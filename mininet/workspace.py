@@ -64,6 +64,12 @@ def add_programs_to_path(parent: str | None = None) -> None:
     os.environ["PATH"] = os.pathsep.join([str(links), *map(str, profiles), os.environ["PATH"]])
 
 
+def omit_programs() -> None:
+    """Makes this module neither ask Cargo nor create links, for a process that only reads a topology."""
+    os.environ["CARGO_TARGET_DIR"] = "/nonexistent"
+    os.environ["PATH"] = os.environ.get("PATH", "") + f"{os.pathsep}/nonexistent/{LINKS_PREFIX}"
+
+
 def enter() -> None:
     """Adds the programs to the PATH, and changes to the root directory, where the handouts' paths start."""
     add_programs_to_path()

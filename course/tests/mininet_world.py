@@ -13,6 +13,7 @@ import re
 import signal
 import subprocess
 import tempfile
+import textwrap
 import unittest
 from pathlib import Path
 from typing import Any
@@ -86,6 +87,12 @@ class Import(Case):
         self.assertIn("renaming core to s2, s1 to h1", result.stderr)
         self.assertIn("ignoring the addresses of s1", result.stderr)
 
+    def test_the_labs_topologies_need_no_commands_or_files(self) -> None:
+        for lab in ("05-kademlia", "07-paxos"):
+            self.convert(ROOT / lab / "mininet/topo.py")
+
+        self.assertEqual(list(self.directory.iterdir()), [])
+
     def test_the_flags_do_not_replace_a_stated_zero(self) -> None:
         file = self.topology(
             f'{TWO_HOSTS}; self.addLink(h2, s1, delay="0ms", loss=0, bw=1, max_queue_size=8.3)'
@@ -137,7 +144,7 @@ class Import(Case):
             ),
             ("pass", "class Other(Topo): pass", "--topo must name one of the topologies Other, Mine"),
             ("pass", "print 'hello'", "convert it to Python 3"),
-            ("pass", "Mininet().start()", "the file starts a network"),
+            ("pass", "Mininet().start()", "the topology has no host"),
             ("1 / 0", "", "line 6: ZeroDivisionError"),
         ]
         for body, head, expected in refused:
@@ -145,6 +152,113 @@ class Import(Case):
                 self.assertIn(
                     expected, self.convert(self.topology(f"{TWO_HOSTS}; {body}", head), status=2).stderr
                 )
+
+
+class ScriptImport(Case):
+    """Tests scripts that build their network themselves. The links of `NETWORK` are `LINKS`."""
+
+    IMPORTS = """
+import atexit, os, signal, subprocess, sys, time
+from mininet.clean import cleanup
+from mininet.cli import CLI
+from mininet.link import Intf, Link, TCLink
+from mininet.net import Mininet
+from mininet.node import CPULimitedHost, Node, RemoteController, UserSwitch
+from mininet.topo import LinearTopo
+"""
+    NETWORK = """
+net = Mininet(link=TCLink)
+c0 = net.addController("c0", controller=RemoteController)
+s1, h1, h2 = net.addSwitch("s1"), net.addHost("h1"), net.addHost("h2")
+net.addLink(h1, s1)
+net.addLink("h2", "s1", delay="15ms", bw=2)
+"""
+    LINKS = [{"link": "h1-s1"}, {"link": "h2-s1", "delay": "15ms", "rate": "2mbit"}]
+
+    def convert(self, body: str, *arguments: str, status: int = 0) -> subprocess.CompletedProcess[str]:
+        """Imports a script, and checks that it has not created the file that `MARK` names."""
+        mark = self.directory / "mark"
+        file = self.write("net.py", f"{self.IMPORTS}MARK = {str(mark)!r}\n{body}\n")
+        result = self.execute("mininet/convert.py", file, *(arguments or [""]), status=status)
+        self.assertFalse(mark.exists(), body)
+        return result
+
+    def links(self, body: str, *arguments: str) -> Any:
+        return json.loads(self.convert(body, *arguments).stdout)["topology"]["links"]
+
+    def test_the_script_ends_where_it_starts_the_network(self) -> None:
+        rest = "open(MARK, 'w'); net.pingAll(); h1.cmd('touch', MARK); input(); net.stop()"
+        for start in ("net.start()", "CLI(net)", "net.build(); c0.start(); net.get('s1').start([c0])"):
+            plain = f"{self.NETWORK}{start}; {rest}"
+            guarded = f"if __name__ == '__main__':{textwrap.indent(plain, ' ')}"
+            for body in (plain, guarded):
+                with self.subTest(body):
+                    self.assertEqual(self.links(body), self.LINKS)
+
+    def test_no_handler_of_the_script_runs(self) -> None:
+        handlers = "atexit.register(open, MARK, 'w')\ntry: net.start()\nfinally: open(MARK, 'w')"
+        self.assertEqual(self.links(self.NETWORK + handlers), self.LINKS)
+
+    def test_a_network_that_never_starts_is_imported(self) -> None:
+        self.assertEqual(self.links(self.NETWORK), self.LINKS)
+
+    def test_a_module_of_the_script_may_build_the_network(self) -> None:
+        self.write("campus.py", self.IMPORTS + self.NETWORK)
+        body = "from campus import net\nif __name__ == '__main__': net.start()"
+        self.assertEqual(self.links(body), self.LINKS)
+
+    def test_links_are_found_however_they_are_made(self) -> None:
+        body = """
+net = Mininet(topo=LinearTopo(k=1), link=TCLink)
+TCLink(net.addHost("h2"), net["s1"], loss=int(sys.argv[1]))
+Link(net.addHost("h3"), net["s1"])
+net.start()
+"""
+        expected = [{"link": "h1-s1"}, {"link": "h2-s1", "loss": "3%"}, {"link": "h3-s1"}]
+        self.assertEqual(self.links(body, "", "3"), expected)
+
+    def test_what_an_experiment_replaces_is_ignored(self) -> None:
+        settings = """
+time.sleep(600)
+h3 = net.addHost("h3", cls=CPULimitedHost, defaultRoute=None)
+h3.setCPUFrac(f=0.5, sched="cfs")
+net.addLink(h3, net.addSwitch("s2", cls=UserSwitch))
+h1.setMAC("02:00:00:00:00:01")
+net.build()
+print("h1 is at " + h1.IP())
+net.start()
+"""
+        notes = self.convert(f"cleanup(){self.NETWORK}{settings}").stderr
+
+        for note in ("h1 is at 10.0.0.1", "CPU limits of h3", "controller c0", "line 24: the script starts"):
+            self.assertIn(note, notes)
+
+    def test_what_could_change_the_network_is_refused(self) -> None:
+        refused = {
+            "h1.cmd('touch', MARK)": "line 16: an import runs no commands, and cannot tell how `touch /",
+            "h1.popen(['touch', MARK])": "how `touch /",
+            "os.system('touch ' + MARK)": "how `touch /",
+            "try: subprocess.call(['touch', MARK])\nexcept BaseException: pass": "how `touch /",
+            "net.configLinkStatus('h1', 's1', 'down')": "how `ifconfig h1-eth0 down`",
+            "h1.intf().config(bw=1)": "next: pass the settings to `addLink`",
+            "Intf('uplink', node=s1)": "the interface uplink belongs to no link",
+            "Link(net.addHost('h3'), s1, bw=1)": "Mininet ignores `bw` of the link h3-s1",
+            "net.addLink(net.addHost('h3'), s1, params2={'bw': 1})": "not supported: params2['bw']",
+            "class Router(Node): pass\nnet.addLink(net.addHost('r', cls=Router), s1)": "the class Router",
+            "net.addNAT().configDefault()": "the class NAT",
+            "net.addHost('h1')": "two nodes named h1",
+            "input()": "line 16: the file reads input",
+            "signal.alarm(1)\nwhile True: time.sleep(1)": "line 17: the file has not built its network",
+        }
+        for line, expected in refused.items():
+            with self.subTest(line):
+                self.assertIn(expected, self.convert(f"{self.NETWORK}{line}\nnet.start()", status=2).stderr)
+
+    def test_a_script_has_no_topologies_to_choose_from(self) -> None:
+        self.assertIn("next: omit it", self.convert(self.NETWORK, "linear,3", status=2).stderr)
+
+    def test_a_file_without_a_network_gets_a_remedy(self) -> None:
+        self.assertIn("next: call the function", self.convert("def build(): Mininet()", status=2).stderr)
 
 
 class Traffic(Case):
@@ -372,6 +486,10 @@ class Prompt(Case):
         file = self.topology(f"{TWO_HOSTS}; self.addLink(h2, s1, max_queue_size=2)")
         result = self.execute("mininet/prompt.py", file)
         self.assertIn("warning: ignoring max_queue_size of h2-s1", result.stderr)
+
+    def test_a_script_is_referred_to_the_import(self) -> None:
+        file = self.topology(TWO_HOSTS, "Mininet().start()")
+        self.assertIn("topo --import FILE", self.execute("mininet/prompt.py", file, status=2).stderr)
 
     def test_a_stated_zero_is_kept(self) -> None:
         links = "self.addLink(h1, s1, loss=0); self.addLink(h2, s1, loss=0)"

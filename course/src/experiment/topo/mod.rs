@@ -46,8 +46,8 @@ pub struct Args {
     lab: Option<String>,
     #[command(flatten)]
     shape: Shape,
-    /// Import a Mininet `Topo` class from a Python file, which is executed. Or import a real network from GraphML,
-    /// such as a Topology Zoo file, or from a CSV matrix of round-trip times in milliseconds
+    /// Import a Mininet script or `Topo` class from a Python file, which is executed. Or import a real network from
+    /// GraphML, such as a Topology Zoo file, or from a CSV matrix of round-trip times in milliseconds
     #[arg(long, visible_alias = "from", value_name = "FILE", conflicts_with_all = ["networks", "lans", "switches", "depth", "fanout"])]
     import: Option<PathBuf>,
     /// The imported matrix holds one-way delays instead of round-trip times [default: only if its heading says so]

@@ -1,4 +1,4 @@
-//! Converts a Mininet `Topo` class into a `[topology]` table, by running `mininet/convert.py`.
+//! Converts a Mininet script or `Topo` class into a `[topology]` table, by running `mininet/convert.py`.
 
 use anyhow::{Context, Result, ensure};
 use course_run::workspace::Workspace;

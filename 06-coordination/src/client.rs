@@ -338,6 +338,20 @@ impl<P: Script> Client<P> {
         self.session.as_ref().map(|granted| granted.session)
     }
 
+    /// Returns the fencing token of the lock that the program holds. While the client has no connection it returns `None`,
+    /// because its session may have expired.
+    pub(crate) fn held_token(&self) -> Option<Zxid> {
+        let mut held = None;
+        for step in &self.history {
+            match step {
+                StepRecord::Emitted(Output::Holds { token, .. }) if self.is_open => held = Some(*token),
+                StepRecord::Emitted(Output::Releases { .. }) => held = None,
+                _ => {}
+            }
+        }
+        held
+    }
+
     /// Describes what the program is blocked on, or returns `None` if it has finished.
     pub fn waits_for(&self) -> Option<String> {
         if self.history.iter().any(|step| matches!(step, StepRecord::Emitted(Output::Done))) {

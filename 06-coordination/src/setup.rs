@@ -13,12 +13,12 @@ use serde_json::{Map, Value, json};
 use simnet::checked::Order;
 use simnet::delay::Micros;
 use simnet::lab::operations::Logger;
-use simnet::lab::{Bounds, Outputs, Progress, Setup, in_range, reliable_fifo};
+use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, in_range, reliable_fifo};
 use simnet::swarm::{NetworkConditions, Storm};
 use simnet::text::plural;
 use simnet::trace::Name;
 use simnet::{Chance, Cluster, Fault, NodeId, Random, RandomSource, Swarm};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -48,8 +48,13 @@ pub struct Roles {
     pub setters: u32,
     /// The number of clients (`f1`, …) that watch the configuration znode.
     pub followers: u32,
-    /// How many times each client acquires the lock or offers an item, and the configuration's final version.
+    /// The number of clients (`c1`, …) that elect a leader among themselves. The first of them leads first.
+    pub contenders: u32,
+    /// How many times each client acquires the lock or offers an item, the configuration's final version, and the
+    /// number of elections after which the run ends.
     pub rounds: u32,
+    /// How long a contender leads before it resigns.
+    pub term: Micros,
     /// The session timeout that clients request.
     pub timeout: Micros,
     /// The server's tick. Session timeouts are clamped to between 2 and 20 ticks.
@@ -89,7 +94,9 @@ impl Roles {
             members: 0,
             setters: 0,
             followers: 0,
+            contenders: 0,
             rounds: 3,
+            term: Duration::from_secs(3).into(),
             timeout: Duration::from_millis(100).into(),
             tick: Duration::from_millis(20).into(),
         }
@@ -97,7 +104,7 @@ impl Roles {
 
     /// Returns each role's key in the `[roles]` table, its number of clients, and the singular noun that
     /// describes such a client.
-    fn counts(&self) -> [(&'static str, u32, &'static str); 10] {
+    fn counts(&self) -> [(&'static str, u32, &'static str); 11] {
         [
             ("sessions", self.sessions, "session client"),
             ("barrier", self.barrier, "barrier client"),
@@ -109,10 +116,11 @@ impl Roles {
             ("members", self.members, "group member"),
             ("setters", self.setters, "configuration setter"),
             ("followers", self.followers, "configuration follower"),
+            ("contenders", self.contenders, "contender"),
         ]
     }
 
-    /// Returns the name and program of each client, in order of node id.
+    /// Returns the name and program of each client other than the contenders, in order of node id.
     fn client_programs(&self) -> Vec<(String, Program)> {
         let mut clients = Vec::new();
         for number in 1..=self.sessions {
@@ -139,6 +147,27 @@ impl Roles {
             }
         }
         clients
+    }
+
+    /// Returns when the contender with this `number` starts. The first gets a head start of half the session timeout,
+    /// which covers the 5 round trips that it needs to connect and join the queue. The others follow within the next half.
+    fn contender_start(&self, number: u32) -> Duration {
+        if number == 1 {
+            return Duration::ZERO;
+        }
+        let head_start = Duration::from(self.timeout) / 2;
+        head_start + head_start * (number - 2) / (self.contenders - 1)
+    }
+
+    /// Returns how many elections the contenders have won.
+    fn elections(&self, progress: &Progress<'_, Node>) -> u32 {
+        let wins = progress.fold(|wins: &mut BTreeMap<NodeId, u32>, entry| {
+            if let Output::Holds { .. } = entry.output {
+                *wins.entry(entry.node).or_default() += 1;
+            }
+        });
+        let first_contender = NodeId(STORE.0 + 1 + self.client_programs().len() as u32);
+        wins.range(first_contender..).map(|(_, count)| count).sum()
     }
 }
 
@@ -169,6 +198,16 @@ impl Setup for Roles {
     const STORM_TEST: &'static str = "part_e_every_recipe_ends_after_any_storm";
     const GOAL: &'static str = "every client's program finishes once the faults stop";
     const ROUND_TRIP: Duration = Duration::from_millis(200);
+    const LEADS: Option<LeaderFn<Node>> = Some(|node| match node {
+        Node::Client(client) if matches!(client.program(), Program::Lead(_)) => {
+            client.held_token().map(|token| format!("token {token}"))
+        }
+        _ => None,
+    });
+
+    fn has_leader(&self) -> bool {
+        self.contenders > 0
+    }
 
     fn timers(&mut self) -> Vec<(&'static str, &mut Micros)> {
         vec![("timeout", &mut self.timeout), ("tick", &mut self.tick)]
@@ -194,6 +233,7 @@ impl Setup for Roles {
         in_range(&self.counts().map(|(name, count, _)| (name, count.into(), 0..=1_000)))?;
         in_range(&[
             ("rounds", self.rounds.into(), 1..=100_000),
+            ("term in microseconds", self.term.0, 1_000..=36_000_000_000),
             ("tick in microseconds", self.tick.0, 1_000..=3_600_000_000),
             ("timeout in microseconds", self.timeout.0, 1_000..=36_000_000_000),
         ])
@@ -211,6 +251,13 @@ impl Setup for Roles {
             let client = Client::new(name.clone(), SERVER, Some(STORE), timeout, program);
             cluster.node(name, move || Node::Client(Box::new(client.clone())));
         }
+        for number in 1..=self.contenders {
+            let name = format!("c{number}");
+            let client =
+                Client::new(name.clone(), SERVER, Some(STORE), timeout, Program::Lead(self.term.into()));
+            cluster
+                .joining(name, self.contender_start(number), move || Node::Client(Box::new(client.clone())));
+        }
         cluster
     }
 
@@ -226,6 +273,7 @@ impl Setup for Roles {
             members: count("m"),
             setters: count("a"),
             followers: count("f"),
+            contenders: count("c"),
             ..self
         }
     }
@@ -296,7 +344,8 @@ impl Setup for Roles {
             }
         });
         let all_are_taken = taken.len() >= (self.queue * self.rounds) as usize;
-        all_are_taken && self.clients().into_iter().all(|client| has_ended(client, progress))
+        let has_elected = self.contenders == 0 || self.elections(progress) >= self.rounds;
+        all_are_taken && has_elected && self.clients().into_iter().all(|client| has_ended(client, progress))
     }
 
     fn outcome<'a>(
@@ -329,7 +378,7 @@ impl Setup for Roles {
         if self.barrier + self.together > 0 {
             facts.insert("passed_the_barrier".into(), json!(passed));
         }
-        if self.writers + self.readers > 0 {
+        if self.writers + self.readers + self.contenders > 0 {
             facts.insert("locks_held".into(), json!(held));
             facts.insert("late_writes_refused".into(), json!(refused));
         }
@@ -343,7 +392,7 @@ impl Setup for Roles {
         facts
     }
 
-    /// Returns the clients whose programs terminate, which excludes the queue's consumers.
+    /// Returns the clients whose programs terminate, which excludes the queue's consumers and the contenders.
     fn clients(&self) -> Vec<NodeId> {
         let mut clients = Vec::new();
         for (id, (_, program)) in (STORE.0 + 1..).zip(self.client_programs()) {

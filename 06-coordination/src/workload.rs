@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::node::Output;
-use crate::recipes::lock::{Access, lock, unlock};
+use crate::recipes::lock::{Access, lead, lock, unlock};
 use crate::recipes::{barrier, group, original, queue};
 use crate::request::{Change, Request};
 use crate::zk::{Script, Step, Stop, Zk};
@@ -38,6 +38,8 @@ pub enum Program {
     Configure(u32),
     /// Watches the znode `/config` until it has reached this version.
     Follow(u32),
+    /// Takes part in an election forever. Whenever it wins, it leads for this long, writes to the store, and resigns.
+    Lead(Duration),
 }
 
 /// How long a client works while it holds a lock, inside a barrier, or between updates.
@@ -69,6 +71,7 @@ impl Script for Program {
             // Only the znode's version shows whether this program has finished.
             Program::Configure(last_version) => return update_config(zk, *last_version),
             Program::Follow(last_version) => follow_config(zk, *last_version)?,
+            Program::Lead(term) => lead_for(zk, *term)?,
         }
         Ok(self.is_last_round(round))
     }
@@ -87,7 +90,7 @@ impl Program {
     fn is_last_round(&self, round: u32) -> bool {
         match self {
             Program::Lock(rounds) | Program::Read(rounds) | Program::Offer(rounds) => round + 1 >= *rounds,
-            Program::Take => false,
+            Program::Take | Program::Lead(_) => false,
             _ => true,
         }
     }
@@ -162,6 +165,17 @@ fn hold(zk: &mut dyn Zk, access: Access) -> Step<()> {
     if access == Access::Exclusive {
         zk.store(held.token);
     }
+    zk.tell(Output::Releases { token: held.token });
+    unlock(zk, &held)
+}
+
+/// Leads for one `term`. The contenders use the same queue as the other clients of the lock.
+fn lead_for(zk: &mut dyn Zk, term: Duration) -> Step<()> {
+    zk.ensure("/lock")?;
+    let held = lead(zk, "/lock")?;
+    zk.tell(Output::Holds { token: held.token, shared: false });
+    zk.pause(term)?;
+    zk.store(held.token);
     zk.tell(Output::Releases { token: held.token });
     unlock(zk, &held)
 }

@@ -45,6 +45,7 @@ pub mod chord;
 pub mod cluster;
 pub mod contract;
 pub mod directory;
+mod discovery;
 pub mod front;
 pub mod harness;
 pub mod incoming;

@@ -1,8 +1,12 @@
 //! The metrics of a run, computed from the outputs of its nodes. Provided code.
 
 use crate::node::Output;
+use crate::operations::LIVE;
 use serde_json::{Map, Value, json};
 use simnet::NodeId;
+use simnet::lab::facts;
+use simnet::lab::operations::Log;
+use simnet::report::percentile;
 use simnet::sim::TimedOutput;
 use std::collections::BTreeMap;
 
@@ -66,11 +70,6 @@ impl Measures {
         measures
     }
 
-    /// Returns the given percentile of the latencies, in microseconds, or `None` if no sample was delivered.
-    pub fn percentile(&self, percent: usize) -> Option<u64> {
-        simnet::report::percentile(&self.latencies_us, percent)
-    }
-
     /// Returns the metrics as the `outcome` object of a run's report.
     pub fn outcome(&self) -> Map<String, Value> {
         let Measures { published, heard, missed, shadowed, twice, refused, takeover_us, .. } = self;
@@ -81,12 +80,16 @@ impl Measures {
             "shadowed": shadowed,
             "twice": twice,
             "refused": refused,
-            "p50_us": self.percentile(50),
-            "p90_us": self.percentile(90),
-            "p99_us": self.percentile(99),
-            "max_us": self.percentile(100),
             "takeover_us": takeover_us,
         });
         outcome.as_object().cloned().unwrap_or_default()
     }
+}
+
+/// Returns the entries of a run's `outcome` with the percentiles of its latency. Like that latency, they leave out the
+/// samples that had to wait for their subscriber.
+pub(crate) fn percentiles(log: &Log) -> Map<String, Value> {
+    let latencies_us = log.latencies_us(LIVE);
+    let entries = [("p50_us", 50), ("p90_us", 90), ("p99_us", 99), ("max_us", 100)];
+    facts(entries.map(|(key, percent)| (key, json!(percentile(&latencies_us, percent)))))
 }

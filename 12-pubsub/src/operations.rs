@@ -1,13 +1,20 @@
 //! Writes an experiment's log of operations: one row for each sample and each subscriber that has its topic and a
-//! compatible QoS. Provided code.
+//! compatible QoS. `discovery.rs` adds one for each start of a subscriber. Provided code.
 
 use crate::cluster::{Contract, Roles};
 use crate::contract::fits;
+use crate::discovery::Discovery;
 use crate::node::{Node, Output};
 use crate::rules::SampleId;
 use simnet::lab::operations::{Deliveries, Log, Logger, Status};
 use simnet::{MonitorEvent, NodeId, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The name of the latency of samples.
+pub(crate) const LIVE: &str = "Published to Heard";
+/// The name of the latency of the samples that were published before their subscriber had joined their stream. It
+/// includes the wait for that subscriber's start and discovery.
+const RETAINED: &str = "Retained to Heard";
 
 const LOST_BEFORE_JOIN: &str = "samples were lost before a running subscriber had joined their stream, and count as \
                                 `failed`; next: to publish only after the discovery, raise roles.begins";
@@ -19,15 +26,22 @@ pub(crate) struct Operations {
     streams: BTreeMap<NodeId, BTreeMap<NodeId, Deliveries<SampleId>>>,
     /// The nodes that have started, and have not crashed since.
     running: BTreeSet<NodeId>,
+    discovery: Discovery,
 }
 
 impl Operations {
     pub(crate) fn new(roles: &Roles) -> Self {
-        Operations { roles: roles.clone(), streams: BTreeMap::new(), running: BTreeSet::new() }
+        Operations {
+            roles: roles.clone(),
+            streams: BTreeMap::new(),
+            running: BTreeSet::new(),
+            discovery: Discovery::default(),
+        }
     }
 
     fn publish(&mut self, publisher: NodeId, sample: SampleId, log: &mut Log) {
-        let kind = log.kind("Published to Heard");
+        self.discovery.publish(publisher, sample);
+        let kind = log.kind(LIVE);
         let is_standby = self.is_standby(publisher);
         let streams = self.streams.entry(publisher).or_insert_with(|| streams_of(&self.roles, publisher));
         for (&subscriber, stream) in streams {
@@ -66,6 +80,14 @@ impl Operations {
         let Some(streams) = self.streams.get_mut(&publisher) else { return };
         let Some(stream) = streams.get_mut(&subscriber) else { return };
 
+        if status == Status::Ok
+            && self.discovery.precedes_join(subscriber, publisher, (session, number))
+            && let Some(row) = stream.row((session, number))
+            && log.status(row) != Status::Ok
+        {
+            let kind = log.kind(RETAINED);
+            log.set_kind(row, kind);
+        }
         let first = number.saturating_add(1).saturating_sub(count);
         stream.report(log, (session, first)..=(session, number), status);
         // A subscriber reports every sample since it has joined. It was already running when any earlier one that is
@@ -77,6 +99,7 @@ impl Operations {
 
     fn crash(&mut self, node: NodeId, log: &mut Log) {
         self.running.remove(&node);
+        self.discovery.crash(node, log);
         for stream in self.streams.values_mut().filter_map(|streams| streams.get_mut(&node)) {
             stream.crash(log);
         }
@@ -102,9 +125,20 @@ fn streams_of(roles: &Roles, publisher: NodeId) -> BTreeMap<NodeId, Deliveries<S
 }
 
 impl Logger<Node> for Operations {
-    fn record(&mut self, event: &MonitorEvent<'_, Node>, _nodes: &dyn Nodes<Node>, log: &mut Log) {
+    fn record(&mut self, event: &MonitorEvent<'_, Node>, nodes: &dyn Nodes<Node>, log: &mut Log) {
         match *event {
-            MonitorEvent::Output { node, output: Output::Began } => _ = self.running.insert(node),
+            MonitorEvent::Output { node, output: Output::Began } => {
+                self.running.insert(node);
+                self.discovery.start(node, &self.roles, log);
+            }
+            MonitorEvent::Output { node, output: &Output::Refused { publisher, .. } } => {
+                self.discovery.refuse(node, publisher)
+            }
+            MonitorEvent::Handled { node } => {
+                if let Some(process) = nodes.process(node) {
+                    self.discovery.observe(node, process, log);
+                }
+            }
             MonitorEvent::Output { node, output: &Output::Published { session, number } } => {
                 self.publish(node, (session, number), log)
             }

@@ -8,7 +8,7 @@ use crate::directory::ring::FOUNDERS;
 use crate::directory::{Kind, Layout};
 use crate::front::timeline;
 use crate::liveness::must_converge;
-use crate::measure::Measures;
+use crate::measure::{self, Measures};
 use crate::node::{Node, Output, Role};
 use crate::operations::Operations;
 use crate::rules::{GOAL, Rules, WHOLE};
@@ -16,7 +16,7 @@ use serde_json::{Map, Value};
 use simnet::campaign::{Campaign, Report};
 use simnet::checked::Duplicates;
 use simnet::delay::Micros;
-use simnet::lab::operations::{Cadence, Logger};
+use simnet::lab::operations::{Cadence, Log, Logger};
 use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, in_range, reliable_fifo};
 use simnet::random::Purpose;
 use simnet::{
@@ -407,6 +407,10 @@ impl Setup for Roles {
         let mut outcome = Measures::of(timed).outcome();
         outcome.insert("samples_at_sub1".to_string(), timeline::of(self, timed).join("\n").into());
         outcome
+    }
+
+    fn operations_outcome(&self, log: &Log) -> Map<String, Value> {
+        measure::percentiles(log)
     }
 
     fn small() -> Self {

@@ -27,7 +27,7 @@ PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
 SEEDS = range(int(os.environ.get("SIMNET_SEEDS", "3")))
 SECOND = 1_000_000
 # The rows that the measures of outages leave out.
-SECONDARY_KINDS = {"Sent to Settled", "Attempt to Done", "Audit to Done"}
+SECONDARY_KINDS = {"Sent to Settled", "Attempt to Done", "Audit to Done", "discovery"}
 
 Json = dict[str, Any]
 

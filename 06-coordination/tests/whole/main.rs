@@ -9,6 +9,7 @@ mod clients;
 mod commands;
 mod details;
 mod durability;
+mod election;
 mod leadership;
 mod outages;
 mod pauses;

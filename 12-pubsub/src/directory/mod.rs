@@ -205,7 +205,7 @@ pub struct Directory {
     sessions: Option<Box<Sessions>>,
     /// Elects the leaders unless the coordination service does, and stores the records of [`Kind::Central`].
     central: Central,
-    /// The nodes in the latest `Found` reply for each topic. Only the monitor reads it.
+    /// The nodes in the latest `Found` reply for each topic. Only the monitor and the log of operations read it.
     pub(crate) found: BTreeMap<Name, Vec<NodeId>>,
     /// The directory's first node, `d1`. The others have the following IDs.
     first_member: NodeId,

@@ -103,12 +103,13 @@ fn operations_add_up_under_faults() {
         600..1_500,
         |run| {
             let outcome = &run.report.outcome;
-            assert_eq!(outcome["heard"], run.count("ok"));
-            assert!(!run.has_finished || run.count("pending") == 0, "a finished run has no pending delivery");
+            let count = |outcome: &str| run.count_if(|row| row.kind != "discovery" && row.outcome == outcome);
+            assert_eq!(outcome["heard"], count("ok"));
+            assert!(!run.has_finished || count("pending") == 0, "a finished run has no pending delivery");
             // A restarted subscriber counts samples again, and no subscriber counts the last ones of a crashed publisher.
             if run.crashes("sub") + run.crashes("pub") == 0 {
-                assert_eq!(outcome["missed"], run.count("failed"));
-                assert_eq!(outcome["shadowed"], run.count("skipped"));
+                assert_eq!(outcome["missed"], count("failed"));
+                assert_eq!(outcome["shadowed"], count("skipped"));
             }
         },
     );
@@ -150,10 +151,56 @@ fn run_without_a_delivery_has_no_latency() {
 
 #[test]
 fn default_start_waits_for_the_discovery_unless_a_fault_is_timed_against_it() {
-    let first_sample_us =
-        |experiment: &str| Logged::of(env!("CARGO_BIN_EXE_pubsub"), experiment, true).rows[0].start_us;
+    let first_sample_us = |experiment: &str| {
+        let rows = Logged::of(env!("CARGO_BIN_EXE_pubsub"), experiment, true).rows;
+        rows.iter().find(|row| row.kind != "discovery").unwrap().start_us
+    };
     let fault = "faults = [{ fault = 'crash', node = 'b1', at = '200ms' }]";
 
     // A lease is 300 ms, and the first sample follows 20 ms after the start.
     assert_eq!([first_sample_us(""), first_sample_us(fault)], [5 * 300_000 + 20_000, 20_000]);
+}
+
+#[test]
+fn discovery_of_a_late_subscriber_takes_one_round_trip_or_two_with_a_broker() {
+    let roles = "[roles]\nsubscribers = 2\ncontract = 'history'\nlate = '2s'\nbegins = '3s'";
+    for (way, ms) in [("direct", 10), ("multicast", 10), ("broker", 20)] {
+        let report = simulate(env!("CARGO_BIN_EXE_pubsub"), &format!("{roles}\nway = '{way}'{FIVE_MS}"));
+
+        assert_eq!(report.times.latencies["discovery of sub2"].longest_us, 1_000 * ms, "{way}");
+    }
+}
+
+#[test]
+fn latency_of_samples_excludes_the_wait_for_the_discovery() {
+    // The samples begin at once, and the second subscriber starts after 10 of the 100.
+    let roles =
+        "[roles]\nsubscribers = 2\npublishers = 1\nsamples = 100\ncontract = 'history'\nlate = '200ms'";
+    for directory in ["central", "chord", "kademlia", "coordination"] {
+        for (way, ms) in [("direct", 5), ("broker", 10)] {
+            let experiment = format!("{roles}\ndirectory = '{directory}'\nway = '{way}'{FIVE_MS}");
+
+            let report = simulate(env!("CARGO_BIN_EXE_pubsub"), &experiment);
+
+            let latencies = &report.times.latencies;
+            let [live, retained] = ["Published to Heard", "Retained to Heard"].map(|name| latencies[name]);
+            assert_eq!([live.p50_us, live.longest_us], [1_000 * ms; 2], "{experiment}");
+            assert_eq!(report.outcome["max_us"], 1_000 * ms, "{experiment}");
+            assert!(retained.longest_us > 100_000, "{experiment}");
+            assert_eq!(report.outcome["heard"], live.count + retained.count, "{experiment}");
+        }
+    }
+}
+
+#[test]
+fn discovery_waits_for_every_running_publisher() {
+    let discovery_ms = |fault: &str| {
+        let roles = "roles = { way = 'direct', contract = 'history', begins = '2s' }";
+        let faults = format!("faults = [{{ node = 'pub2', at = '0s', {fault} }}]");
+        let report = simulate(env!("CARGO_BIN_EXE_pubsub"), &format!("{roles}\n{faults}{FIVE_MS}"));
+        report.times.latencies["discovery"].longest_us / 1_000
+    };
+
+    assert!(discovery_ms("fault = 'isolate', duration = '1s'") > 1_000);
+    assert!(discovery_ms("fault = 'crash', duration = '1s'") < 100);
 }

@@ -16,6 +16,7 @@ pub(super) const MAX_HOSTS: u32 = 10_000;
 const MAX_LINK_DELAY: Micros = Micros(60_000_000);
 /// The maximum length of a host name, as in DNS.
 const MAX_NAME_LEN: usize = 253;
+const ISOLATE_ADVICE: &str = "; next: to cut off whichever node leads, add an entry of [[faults]] with fault = \"isolate\" and node = \"leader\"";
 
 /// A fully expanded topology. Its links connect all hosts, and may form loops.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -274,7 +275,9 @@ impl Graph {
         }
 
         for (index, Cut { link, at, lasts }) in topology.cuts.iter().enumerate() {
-            let link = graph.find(&format!("topology.cuts[{index}].link"), link)?;
+            let advice = if link.split('-').any(|end| end == "leader") { ISOLATE_ADVICE } else { "" };
+            let key = format!("topology.cuts[{index}].link");
+            let link = graph.find(&key, link).map_err(|error| error + advice)?;
             graph.links[link].down_us.push((at.0, lasts.map(|lasts| at.0.saturating_add(lasts.0))));
         }
 

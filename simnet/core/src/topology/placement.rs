@@ -12,7 +12,7 @@ use crate::node::{Name, NodeId};
 use crate::text::nearest::hint;
 use crate::text::plural;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The order in which to place the nodes that are not pinned to a host.
@@ -52,19 +52,18 @@ impl Placement {
     }
 
     /// Returns, for each of the nodes in `names`, the index of the host to which it is pinned.
+    ///
+    /// A pin that matches no node is an error while any node has no pin, because that node's name may be misspelled.
     fn pinned_hosts(&self, graph: &Graph, names: &[Name]) -> Result<Vec<Option<usize>>, String> {
         let mut host_of: Vec<Option<usize>> = vec![None; names.len()];
+        let mut unmatched = None;
         for (host, patterns) in &self.hosts {
             let host_index = find_host(graph, "placement.hosts must name hosts", host)?;
             for pattern in patterns {
                 let matching: Vec<usize> =
                     (0..names.len()).filter(|node| matches_pattern(&names[*node], pattern)).collect();
                 if matching.is_empty() {
-                    let hint = hint(pattern, names.iter().map(|name| &**name));
-                    return Err(format!(
-                        "placement.hosts.{host} must name nodes of the cluster ({}), got `{pattern}`{hint}",
-                        list_names(names)
-                    ));
+                    unmatched.get_or_insert((host, pattern));
                 }
 
                 for node in matching {
@@ -77,6 +76,16 @@ impl Placement {
                     host_of[node] = Some(host_index);
                 }
             }
+        }
+
+        if let Some((host, pattern)) = unmatched
+            && host_of.contains(&None)
+        {
+            let hint = hint(pattern, names.iter().map(|name| &**name));
+            return Err(format!(
+                "placement.hosts.{host} must name nodes of the cluster ({}), got `{pattern}`{hint}",
+                list_names(names)
+            ));
         }
         Ok(host_of)
     }
@@ -176,6 +185,16 @@ impl Placed {
     /// Returns the [longest round trip](Graph::longest_round_trip) between two nodes.
     pub fn longest_round_trip(&self) -> Option<RoundTrip> {
         self.graph.longest_round_trip(&self.host_of.iter().copied().collect())
+    }
+
+    /// Groups the nodes that can still reach each other without the links that are down.
+    pub fn sides(&self, is_down: &dyn Fn(&Link) -> bool) -> Vec<BTreeSet<Name>> {
+        let components = self.graph.components(is_down);
+        let mut sides: BTreeMap<usize, BTreeSet<Name>> = BTreeMap::new();
+        for (name, host) in self.names.iter().zip(&self.host_of) {
+            sides.entry(components[*host]).or_default().insert(name.clone());
+        }
+        sides.into_values().collect()
     }
 
     /// Checks that the scheduled link outages (`topology.cuts`) affected a simulated run that ended at `now`.
@@ -308,6 +327,12 @@ mod tests {
     #[test]
     fn unpinned_nodes_go_to_the_least_loaded_hosts() {
         assert_eq!(placed(r#"{"hosts": {"h3": ["a*"]}}"#, 1).unwrap(), "p1@h1 a1@h3 a2@h3 a3@h3 c1@h2");
+    }
+
+    #[test]
+    fn unused_pin_is_accepted_if_every_node_has_a_pin() {
+        let pins = r#"{"hosts": {"h1": ["p1", "b1"], "h3": ["a*", "c1"]}}"#;
+        assert_eq!(placed(pins, 1).unwrap(), "p1@h1 a1@h3 a2@h3 a3@h3 c1@h3");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 //! A switch forwards by destination alone, so the routes to one host form a tree. The simulator and Mininet use
 //! the same trees. When a link goes down or comes up, all routes change at once.
 
-use super::Graph;
+use super::{Graph, Link};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
@@ -32,6 +32,23 @@ impl Graph {
         let covers =
             |&(from, until): &(u64, Option<u64>)| from <= at_us && until.is_none_or(|until| at_us < until);
         (0..self.links.len()).filter(|link| self.links[*link].down_us.iter().any(covers)).collect()
+    }
+
+    /// Returns a number for each vertex. Two numbers are equal if a path connects their vertices without a link that `is_down`.
+    pub(super) fn components(&self, is_down: &dyn Fn(&Link) -> bool) -> Vec<usize> {
+        let mut components = vec![None; self.neighbors.len()];
+        for first in 0..components.len() {
+            let mut open = vec![first];
+            while let Some(vertex) = open.pop() {
+                if components[vertex].is_none() {
+                    components[vertex] = Some(first);
+                    let usable =
+                        self.neighbors[vertex].iter().filter(|(link, _)| !is_down(&self.links[*link]));
+                    open.extend(usable.map(|(_, next)| *next));
+                }
+            }
+        }
+        components.into_iter().flatten().collect()
     }
 
     /// Returns, for each vertex, the first link of its shortest path to the host `to` (Dijkstra's algorithm).

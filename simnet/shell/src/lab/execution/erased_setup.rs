@@ -72,7 +72,6 @@ pub(crate) trait ErasedSetup: Sync {
     /// Returns a copy of the setup whose timers are `factor` times as long.
     fn with_timers_scaled(&self, factor: u32) -> Box<dyn ErasedSetup>;
     fn derived_defaults(&self, is_stated: &dyn Fn(&str) -> bool) -> Vec<(&'static str, Micros)>;
-    /// Returns whether the protocol defines [`Setup::LEADS`].
     fn has_leader(&self) -> bool;
     fn clients(&self) -> Vec<NodeId>;
     fn formation_time(&self) -> Duration;
@@ -202,7 +201,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
     }
 
     fn has_leader(&self) -> bool {
-        S::LEADS.is_some()
+        self.0.has_leader()
     }
 
     fn clients(&self) -> Vec<NodeId> {
@@ -280,7 +279,7 @@ impl<S: Setup> ErasedSetup for Typed<S> {
             &leader,
             notes,
         );
-        let (judged, outcome) =
+        let (judged, mut outcome) =
             self.evaluate(*longest, sim.outputs(), &|node| sim.process(node), sim.tally());
         sim.conclude(judged);
         let cuts = match placed {
@@ -304,7 +303,8 @@ impl<S: Setup> ErasedSetup for Typed<S> {
             faults::note_late_faults(&all_faults, graph, sim.now().as_micros(), notes);
         }
         let recording =
-            recorder.finish(faults::simulated_spans(&sim.results(), graph), sim.now().as_micros());
+            recorder.finish(faults::simulated_spans(&sim.results(), placed.as_ref()), sim.now().as_micros());
+        outcome.extend(self.0.operations_outcome(&recording.log));
         let done =
             done || self.0.is_enough(&Progress::new(sim.outputs(), &|node| sim.first_output_index(node)));
         let ending = RunSummary {
@@ -369,14 +369,15 @@ impl<S: Setup> ErasedSetup for Typed<S> {
         let killed = killed_nodes(trace);
         let progress = Progress::new(node_outputs, &life).with_killed(&killed);
         let end_us = trace.events.last().map_or(0, |event| event.at);
-        let recording = recorder.finish(faults::recorded_spans(trace), end_us);
+        let recording = recorder.finish(faults::recorded_spans(trace, conditions.placed.as_ref()), end_us);
         let done = self.0.is_done(&progress) || self.0.is_enough(&progress);
-        let (judged, outcome) = self.evaluate(
+        let (judged, mut outcome) = self.evaluate(
             conditions.longest,
             node_outputs,
             &|node| replay.process(node),
             &replay.replayed.tally,
         );
+        outcome.extend(self.0.operations_outcome(&recording.log));
         let ending = RunSummary {
             done,
             caveats: caveats(&recording, &conditions.locations.names, self.0.requested_cadence()),

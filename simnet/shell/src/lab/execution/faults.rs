@@ -1,6 +1,7 @@
 //! The faults of an experiment file: checks their targets, injects those on the leader into a simulation, and
 //! lists the ones that a run has had.
 
+use crate::lab::operations::partitions::{add_partitions, cut_description};
 use crate::lab::operations::time_series::FaultSpan;
 use crate::local::run::notes::Notes;
 use crate::local::run::targets::{LEADER, Planned, aimable_target, expand};
@@ -9,7 +10,7 @@ use simnet_core::cluster::Roster;
 use simnet_core::delay::Micros;
 use simnet_core::fault::{Fault, Plan, Scheduled};
 use simnet_core::sim::{Results, Sim};
-use simnet_core::topology::Graph;
+use simnet_core::topology::{Graph, Placed};
 use simnet_core::trace::{Event, Kind, Name, Trace};
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ pub(crate) fn check_targets(plan: &Plan, roster: &Roster, has_leader: bool) -> R
         let advice = if &***unknown == LEADER && has_leader {
             "; only the `node` of `crash`, `pause` and `isolate` can be the leader"
         } else if &***unknown == LEADER {
-            "; this lab does not report a leader"
+            "; this lab does not report a leader in this experiment"
         } else if unknown.contains("..") {
             "; a range is FIRST..LAST, in this order of the nodes"
         } else if has_leader {
@@ -88,7 +89,7 @@ pub(crate) fn note_late_faults(faults: &[Planned], graph: Option<&Graph>, end_us
 }
 
 /// Returns the faults and link cuts that began during a simulation.
-pub(crate) fn simulated_spans(results: &Results<'_>, graph: Option<&Graph>) -> Vec<FaultSpan> {
+pub(crate) fn simulated_spans(results: &Results<'_>, placed: Option<&Placed>) -> Vec<FaultSpan> {
     let end_us = results.now.as_micros();
     let mut spans = Vec::new();
     for state in results.faults {
@@ -96,7 +97,7 @@ pub(crate) fn simulated_spans(results: &Results<'_>, graph: Option<&Graph>) -> V
             spans.push(span_of(&state.scheduled));
         }
     }
-    spans.extend(cuts(graph));
+    spans.extend(cuts(placed.map(Placed::graph)));
     spans.retain(|span| span.from_us <= end_us);
     for span in &mut spans {
         span.until_us = span.until_us.filter(|until_us| *until_us <= end_us);
@@ -105,6 +106,7 @@ pub(crate) fn simulated_spans(results: &Results<'_>, graph: Option<&Graph>) -> V
     for index in 0..spans.len() {
         end_pause_at_crash(&mut spans[..=index]);
     }
+    add_partitions(&mut spans, placed);
     spans
 }
 
@@ -136,13 +138,8 @@ fn span_of(Scheduled { at, lasts, fault, .. }: &Scheduled) -> FaultSpan {
         None => fault.to_string(),
     };
     let is_crash = matches!(fault, Fault::Crash { .. });
-    FaultSpan {
-        what,
-        node,
-        is_crash,
-        from_us: at.0,
-        until_us: lasts.map(|lasts| at.0.saturating_add(lasts.0)),
-    }
+    let until_us = lasts.map(|lasts| at.0.saturating_add(lasts.0));
+    FaultSpan { node, is_crash, ..FaultSpan::new(what, at.0, until_us) }
 }
 
 /// Returns the scheduled outages of a topology's links.
@@ -150,32 +147,27 @@ fn cuts(graph: Option<&Graph>) -> Vec<FaultSpan> {
     let mut spans = Vec::new();
     for link in graph.iter().flat_map(|graph| &graph.links) {
         for &(from_us, until_us) in &link.down_us {
-            spans.push(FaultSpan {
-                what: format!("link {} down", link.name()),
-                node: None,
-                is_crash: false,
-                from_us,
-                until_us,
-            });
+            spans.push(FaultSpan::new(cut_description(link), from_us, until_us));
         }
     }
     spans
 }
 
 /// Returns the faults and link cuts in the trace of a live run, with the times at which they actually happened.
-pub(crate) fn recorded_spans(trace: &Trace) -> Vec<FaultSpan> {
+pub(crate) fn recorded_spans(trace: &Trace, placed: Option<&Placed>) -> Vec<FaultSpan> {
     let mut spans: Vec<FaultSpan> = Vec::new();
     for event in &trace.events {
         let Some((what, node)) = fault_of(event) else { continue };
         if matches!(event.kind, Kind::Crash | Kind::Pause | Kind::Partition | Kind::Fault) {
             let is_crash = event.kind == Kind::Crash;
-            spans.push(FaultSpan { what, node, is_crash, from_us: event.at, until_us: None });
+            spans.push(FaultSpan { node, is_crash, ..FaultSpan::new(what, event.at, None) });
             end_pause_at_crash(&mut spans);
         } else if let Some(span) = spans.iter_mut().find(|span| span.what == what && span.until_us.is_none())
         {
             span.until_us = Some(event.at);
         }
     }
+    add_partitions(&mut spans, placed);
     spans
 }
 
@@ -213,7 +205,7 @@ mod tests {
             on_node(4, Kind::Restart, "a"),
             on_links(5, Kind::Heal, "link s1-s2 up"),
         ];
-        let spans = recorded_spans(&Trace { header: header("test", 1, &[], ""), events });
+        let spans = recorded_spans(&Trace { header: header("test", 1, &[], ""), events }, None);
         let spans: Vec<_> = spans
             .iter()
             .map(|span| (&*span.what, span.node.as_deref(), span.from_us, span.until_us))

@@ -16,7 +16,7 @@ pub fn line(cells: &[String]) -> String {
 }
 
 /// Puts `'` before whatever a spreadsheet would evaluate in `text`. A number such as `-1.5` stays unchanged.
-fn protect(text: &str) -> String {
+pub fn protect(text: &str) -> String {
     if is_number(text) {
         return text.to_string();
     }

@@ -1,5 +1,6 @@
 //! The leaders of a run, and the time that it takes to replace one.
 
+use super::partitions::{Partition, Side};
 use super::time_series::FaultSpan;
 use serde::{Deserialize, Serialize};
 use simnet_core::Name;
@@ -41,6 +42,22 @@ pub(super) struct Failover {
     pub until_us: Option<u64>,
 }
 
+/// A leader that was on one side of a partition when that began, and that has a successor.
+struct Replaced<'a> {
+    /// The start of the partition.
+    from_us: u64,
+    partition: &'a Partition,
+    side: &'a Side,
+    hit: &'a Leadership,
+    successor: &'a Leadership,
+}
+
+impl Replaced<'_> {
+    fn has_healed_first(&self) -> bool {
+        self.partition.until_us.is_some_and(|healed_us| healed_us <= self.successor.from_us)
+    }
+}
+
 impl Leadership {
     fn is_same_term(&self, other: &Leadership) -> bool {
         self.node == other.node && self.term == other.term
@@ -72,52 +89,65 @@ impl Leaders {
         // Maps the group and the end of each failover to its start.
         let mut starts_us = BTreeMap::new();
         for fault in faults {
-            let (earlier, later) = self.split_at(fault);
+            let (earlier, later) = self.split_at(fault.from_us);
             let Some(hit) = fault.node.as_ref().and_then(|node| hit_by(fault, node, earlier)) else {
                 continue;
             };
 
             let until_us = successor_of(hit, earlier, later).map(|led| led.from_us);
-            if !keeps_role(hit, later, fault, until_us.unwrap_or(u64::MAX)) {
+            if !keeps_role(hit, later, fault.until_us, until_us.unwrap_or(u64::MAX)) {
                 let start_us = starts_us.entry((hit.group, until_us)).or_insert(fault.from_us);
                 *start_us = fault.from_us.min(*start_us);
             }
         }
-        for fault in faults {
-            self.add_partition(fault, &mut starts_us);
+
+        let mut replaced: Vec<Replaced> =
+            faults.iter().flat_map(|fault| self.replaced_after(fault)).collect();
+        // A partition that still lasts explains a new leader better than one that has healed.
+        replaced.sort_by_key(Replaced::has_healed_first);
+        for leader in replaced {
+            let key = (leader.hit.group, Some(leader.successor.from_us));
+            if self.is_cause(&leader, starts_us.contains_key(&key)) {
+                let start_us = starts_us.entry(key).or_insert(leader.from_us);
+                *start_us = leader.from_us.min(*start_us);
+            }
         }
         starts_us.into_iter().map(|((_, until_us), from_us)| Failover { from_us, until_us }).collect()
     }
 
-    /// Returns the leaderships that began before `fault`, and the others.
-    fn split_at(&self, fault: &FaultSpan) -> (&[Leadership], &[Leadership]) {
-        self.0.split_at(self.0.partition_point(|led| led.from_us < fault.from_us))
+    /// Returns the leaderships that began before `at_us`, and the others.
+    fn split_at(&self, at_us: u64) -> (&[Leadership], &[Leadership]) {
+        self.0.split_at(self.0.partition_point(|led| led.from_us < at_us))
     }
 
-    /// Adds the failovers that `fault` has caused, if it is a partition. Only a successor shows that it has cut off a
-    /// leader, because the sides do not say which of them has a quorum.
-    fn add_partition(&self, fault: &FaultSpan, starts_us: &mut BTreeMap<(u32, Option<u64>), u64>) {
-        let (earlier, later) = self.split_at(fault);
-        for side in fault.sides() {
-            for hit in side.iter().filter_map(|node| hit_by(fault, node, earlier)) {
-                let Some(successor) = successor_of(hit, earlier, later) else { continue };
-                let key = (hit.group, Some(successor.from_us));
-                let is_cause = if fault.until_us.is_some_and(|healed_us| healed_us <= successor.from_us) {
-                    !keeps_role(hit, later, fault, successor.from_us) && !starts_us.contains_key(&key)
-                } else {
-                    // If another fault has hit the leader too, the partition counts only if it left it in a minority.
-                    let sides = fault.sides();
-                    let is_outnumbered = sides
-                        .iter()
-                        .any(|other| other.contains(&&*successor.node) && other.len() > side.len());
-                    !side.contains(&&*successor.node) && (is_outnumbered || !starts_us.contains_key(&key))
-                };
-                if is_cause {
-                    let start_us = starts_us.entry(key).or_insert(fault.from_us);
-                    *start_us = fault.from_us.min(*start_us);
+    /// Returns the leaders that the partitions of `fault` may have replaced. Only a successor shows that a partition has
+    /// cut off a leader, because the sides do not say which of them has a quorum.
+    fn replaced_after<'a>(&'a self, fault: &'a FaultSpan) -> Vec<Replaced<'a>> {
+        let (earlier, later) = self.split_at(fault.from_us);
+        let mut replaced = Vec::new();
+        for partition in &fault.partitions {
+            for side in &partition.sides {
+                for hit in side.iter().filter_map(|node| hit_by(fault, node, earlier)) {
+                    if let Some(successor) = successor_of(hit, earlier, later) {
+                        replaced.push(Replaced { from_us: fault.from_us, partition, side, hit, successor });
+                    }
                 }
             }
         }
+        replaced
+    }
+
+    /// Returns whether its partition is why `leader` was replaced. If that `has_other_cause`, the partition counts only
+    /// if it has left the leader in a minority.
+    fn is_cause(&self, leader: &Replaced, has_other_cause: bool) -> bool {
+        let &Replaced { from_us, partition, side, hit, successor } = leader;
+        if leader.has_healed_first() {
+            let (_, later) = self.split_at(from_us);
+            return !has_other_cause && !keeps_role(hit, later, partition.until_us, successor.from_us);
+        }
+        let is_outnumbered =
+            partition.sides.iter().any(|other| other.contains(&successor.node) && other.len() > side.len());
+        !side.contains(&successor.node) && (is_outnumbered || !has_other_cause)
     }
 }
 
@@ -140,9 +170,9 @@ fn hit_by<'a>(fault: &FaultSpan, node: &str, earlier: &'a [Leadership]) -> Optio
     active.rfind(|led| led.group == hit.group).filter(|newest| *newest == hit)
 }
 
-/// Returns whether the leader `hit` leads in the same term after `fault` has ended, and before `replaced_us`.
-fn keeps_role(hit: &Leadership, later: &[Leadership], fault: &FaultSpan, replaced_us: u64) -> bool {
-    let Some(healed_us) = fault.until_us else { return false };
+/// Returns whether the leader `hit` leads in the same term after a fault has ended, and before `replaced_us`.
+fn keeps_role(hit: &Leadership, later: &[Leadership], healed_us: Option<u64>, replaced_us: u64) -> bool {
+    let Some(healed_us) = healed_us else { return false };
     let mut periods = later.iter().filter(|led| led.is_same_term(hit)).chain([hit]);
     periods.any(|led| led.from_us.max(healed_us) < led.until_us.unwrap_or(u64::MAX).min(replaced_us))
 }

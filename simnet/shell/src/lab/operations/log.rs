@@ -8,6 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::path::Path;
 
+/// The columns of a saved log.
+pub const LOG_COLUMNS: [&str; 7] =
+    ["kind", "node", "receiver", "start_us", "end_us", "latency_us", "outcome"];
+
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
@@ -149,6 +153,20 @@ impl Log {
         self.info_mut(self.rows[id.0].kind).is_reported = true;
     }
 
+    /// Moves a row to another kind.
+    pub fn set_kind(&mut self, id: RowId, kind: Kind) {
+        self.rows[id.0].kind = kind;
+    }
+
+    /// Returns the latencies of the successful operations of the kind called `name`, in ascending order.
+    pub fn latencies_us(&self, name: &str) -> Vec<u64> {
+        let rows =
+            self.rows.iter().filter(|row| row.status == Status::Ok && self.info(row.kind).name == name);
+        let mut latencies_us: Vec<u64> = rows.map(|row| row.latency_us).collect();
+        latencies_us.sort_unstable();
+        latencies_us
+    }
+
     /// Returns the status of a row.
     pub fn status(&self, id: RowId) -> Status {
         self.rows[id.0].status
@@ -252,7 +270,7 @@ impl Log {
         let mut rows: Vec<&Row> = self.rows.iter().collect();
         rows.sort_by_key(|row| row.start_us);
 
-        writeln!(to, "kind,node,receiver,start_us,end_us,latency_us,outcome")?;
+        writeln!(to, "{}", LOG_COLUMNS.join(","))?;
         for &Row { kind, status, node, receiver, start_us, end_us, latency_us } in rows {
             let receiver = receiver.map_or("", |receiver| &names[receiver.index()]);
             write!(to, "{},{},{receiver},{start_us},", kinds[usize::from(kind.0)], names[node.index()])?;

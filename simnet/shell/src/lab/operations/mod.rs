@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `recording.rs` watches a run, and has rows written by | `outputs.rs`, `stopwatch.rs`, or a lab's [`Logger`] with `deliveries.rs` |
 //! | the rows are stored in | `log.rs`, which saves them with `csv.rs` |
-//! | `times.rs` computes the report's measures, with | `availability.rs`, `failover.rs`, `time_series.rs` and `rates.rs` |
+//! | `times.rs` computes the report's measures, with | `availability.rs`, `failover.rs`, `partitions.rs`, `time_series.rs` and `rates.rs` |
 //! | the notes on measures that could mislead come from | `caveats.rs` |
 
 mod availability;
@@ -19,6 +19,7 @@ mod deliveries;
 mod failover;
 mod log;
 mod outputs;
+pub(crate) mod partitions;
 mod rates;
 mod recording;
 mod stopwatch;
@@ -34,7 +35,7 @@ pub use deliveries::Deliveries;
 #[cfg(unix)]
 pub(crate) use failover::Leaders;
 pub use failover::{FAILOVER, LeaderFn, Leadership};
-pub use log::{Counts, Kind, Log, RowId, Status};
+pub use log::{Counts, Kind, LOG_COLUMNS, Log, RowId, Status};
 pub use rates::Rate;
 pub use recording::Logger;
 pub(crate) use recording::{Recorder, Recording, Sources};

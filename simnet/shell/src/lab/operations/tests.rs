@@ -190,11 +190,8 @@ fn failovers(
     let mut spans = Vec::new();
     for &(node, from_us, until_us) in faults {
         spans.push(FaultSpan {
-            what: node.to_string(),
             node: Some(node.into()),
-            is_crash: false,
-            from_us,
-            until_us,
+            ..FaultSpan::new(node.to_string(), from_us, until_us)
         });
     }
     leaders.failovers(&spans).into_iter().map(|Failover { from_us, until_us }| (from_us, until_us)).collect()
@@ -314,13 +311,8 @@ fn outage_and_slowdown_keep_their_edges() {
 fn only_a_stopped_sender_gets_a_note() {
     let notes = |kind: &str, node: &str| {
         let what = format!("{kind} {node}");
-        let fault = FaultSpan {
-            what,
-            node: Some(node.into()),
-            is_crash: kind == "crash",
-            from_us: 5,
-            until_us: None,
-        };
+        let fault =
+            FaultSpan { node: Some(node.into()), is_crash: kind == "crash", ..FaultSpan::new(what, 5, None) };
         let log = completed_at([0, 1, 2, 9_000_000].into_iter());
         caveats(&Recording { log, faults: vec![fault], ..Recording::default() }, &locations().names, None)
             .concat()

@@ -2,6 +2,7 @@
 //! requests.
 
 use super::log::{Log, Row, Status};
+use super::partitions::Partition;
 use serde::{Deserialize, Serialize};
 use simnet_core::report::percentile;
 use simnet_core::trace::Name;
@@ -54,18 +55,19 @@ pub struct FaultSpan {
     pub from_us: u64,
     /// The end, or `None` if the fault was still active at the end of the run.
     pub until_us: Option<u64>,
+    /// The partitions that begin with it.
+    #[serde(skip)]
+    pub(crate) partitions: Vec<Partition>,
 }
 
 impl FaultSpan {
-    pub(super) fn is_pause(&self) -> bool {
-        self.what.starts_with("pause ")
+    /// Creates the span of a fault that is no crash, and has no single node as its target.
+    pub(crate) fn new(what: String, from_us: u64, until_us: Option<u64>) -> Self {
+        FaultSpan { what, node: None, is_crash: false, from_us, until_us, partitions: Vec::new() }
     }
 
-    /// Returns the sides of a partition, and nothing for another fault. A trace has only the description, such as
-    /// `partition {a b} | {c}`.
-    pub(crate) fn sides(&self) -> Vec<Vec<&str>> {
-        let Some(sides) = self.what.strip_prefix("partition ") else { return Vec::new() };
-        sides.split(" | ").map(|side| side.trim_matches(['{', '}']).split(' ').collect()).collect()
+    pub(super) fn is_pause(&self) -> bool {
+        self.what.starts_with("pause ")
     }
 }
 

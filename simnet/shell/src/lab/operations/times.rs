@@ -26,7 +26,7 @@ pub struct Times {
     pub last_us: BTreeMap<String, u64>,
     /// Latency distributions by name. They cover requests (`Asked to Answered`) and output fields whose names
     /// end in `_us` (`Received latency`). The suffix `of c1` selects one node, and `at paris` selects one
-    /// site. `failover` is the time from a crash, pause, isolation or partition of the leader until it has a successor.
+    /// site. `failover` is the time from a fault that stops or cuts off the leader until it has a successor.
     pub latencies: BTreeMap<String, LatencySummary>,
     /// The median time between two consecutive outputs of a node, keyed by their kinds as `A to B`. Pairs
     /// that begin with a request are in `latencies` instead.

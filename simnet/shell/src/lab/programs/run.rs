@@ -192,7 +192,7 @@ impl<P: Programs> Run<P> {
         }
 
         let recording = Recording {
-            faults: faults::recorded_spans(&played.trace),
+            faults: faults::recorded_spans(&played.trace, self.placed.as_ref()),
             end_us,
             ..arrivals::record(&self.file.roles, &clients, &summary.arrivals, epoch_us.unwrap_or_default())
         };

@@ -2,7 +2,7 @@
 
 use super::bounds::Bounds;
 use super::progress::Progress;
-use crate::lab::operations::{Cadence, Latencies, LeaderFn, Logger};
+use crate::lab::operations::{Cadence, Latencies, LeaderFn, Log, Logger};
 use crate::local::clients::gateway::Gateway;
 use crate::local::wire::transport::TransportKind;
 use serde::Serialize;
@@ -210,6 +210,11 @@ pub trait Setup:
     /// `term 3`. Reports use it to list the leaders over time, and a fault can then have `node = "leader"`.
     const LEADS: Option<LeaderFn<Self::Node>> = None;
 
+    /// Returns whether any node of this cluster can be a leader. Override this if only some workloads elect one.
+    fn has_leader(&self) -> bool {
+        Self::LEADS.is_some()
+    }
+
     /// For protocols in which each of several groups has a leader: returns the group that `node` leads. The measure
     /// `failover` waits for a successor in the same group.
     fn leader_group(node: &Self::Node) -> u32 {
@@ -295,6 +300,13 @@ pub trait Setup:
         Map::new()
     }
 
+    /// Returns further entries of an experiment's [outcome](Self::outcome), which depend on its log of operations.
+    #[doc(hidden)]
+    fn operations_outcome(&self, log: &Log) -> Map<String, Value> {
+        let _ = log;
+        Map::new()
+    }
+
     /// Returns how many replicas form the initial configuration, if further ones can join later. A manually
     /// started node records them in its data directory; see [`cluster`](crate::local::cluster).
     fn initial_members(&self) -> Option<usize> {
@@ -371,7 +383,9 @@ pub trait Setup:
         if !replicas.is_empty() {
             target = target.with_servers(&replicas);
         }
-        if let Some(leads) = Self::LEADS {
+        if let Some(leads) = Self::LEADS
+            && self.has_leader()
+        {
             target = target.with_leaders(move |node| leads(node).is_some());
         }
         target

@@ -170,7 +170,7 @@ impl Run<'_> {
 
     /// Adds to `report` what the programs have printed, and saves the log of operations. `trace` has the faults.
     fn add_results(&self, report: &mut Report, observer: &mut Observer<'_>, trace: &Trace) -> Result<()> {
-        let (recording, notes) = observer.finish(faults::recorded_spans(trace));
+        let (recording, notes) = observer.finish(faults::recorded_spans(trace, self.placed.as_ref()));
         recording.log.save(self.arguments.operations.as_deref(), &self.roster.names)?;
         report.notes.extend(notes);
         report.waits = observer.waits();

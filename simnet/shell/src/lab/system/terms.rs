@@ -89,7 +89,8 @@ impl<'a> Terms<'a> {
 }
 
 fn hits(fault: &FaultSpan, node: &str) -> bool {
-    fault.node.as_deref() == Some(node) || fault.sides().concat().contains(&node)
+    let mut sides = fault.partitions.iter().flat_map(|partition| &partition.sides);
+    fault.node.as_deref() == Some(node) || sides.any(|side| side.contains(node))
 }
 
 /// Returns whether `fault` explains why a leader's probe has failed until `at_us`.

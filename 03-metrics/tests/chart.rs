@@ -36,12 +36,17 @@ fn strokes(svg: &str) -> Vec<Vec<(i32, i32)>> {
     strokes
 }
 
+/// Returns the number of dots of the first group, which has at least one, excluding that of its legend entry.
+fn dots(svg: &str) -> usize {
+    svg.matches("<circle").count() - 1
+}
+
 #[test]
 fn single_sample_is_drawn_as_a_dot() {
     let mut groups = Groups::default();
     group(&mut groups, "a", [(5, 3)]);
     let svg = time_series(&groups, &latency()).expect("a chart");
-    expect("a single sample is drawn as one dot", 1, svg.matches("<circle").count());
+    expect("a single sample is drawn as one dot", 1, dots(&svg));
     expect("a single sample has no line in the time series", 0, strokes(&svg).len());
     let svg = cdf(&groups, &latency()).expect("a chart");
     expect("the CDF of a single sample is one line from 0% to 100%", 1, strokes(&svg).len());
@@ -57,12 +62,7 @@ fn windows_without_samples_leave_a_gap() {
     let mut groups = Groups::default();
     group(&mut groups, "a", (0..100).chain(500..600).chain([900]).map(|at| (at, 1)));
     let svg = time_series(&groups, &latency()).expect("a chart");
-    expect_labeled(
-        "gaps split the series",
-        "lines, dots",
-        (2, 1),
-        (strokes(&svg).len(), svg.matches("<circle").count()),
-    );
+    expect_labeled("gaps split the series", "lines, dots", (2, 1), (strokes(&svg).len(), dots(&svg)));
     expect_that("the title states the window length", "p99 per 20 ms", svg.contains("p99 per 20 ms"), &svg);
 }
 

@@ -11,6 +11,8 @@
 )]
 
 mod axis;
+mod legend;
+mod marker;
 mod names;
 #[doc(hidden)]
 pub mod timeline;
@@ -18,14 +20,17 @@ pub mod timeline;
 pub use axis::Axis;
 pub use names::abbreviate;
 
-use names::{width, xml_safe};
+use legend::{Legend, Sample};
+use marker::Marker;
+use names::{width, wrap, xml_safe};
+use plotters::coord::Shift;
 use plotters::coord::ranged1d::ValueFormatter;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use std::ops::Range;
 
-/// The width and height of a chart without its notes, in pixels.
-const SIZE: (u32, u32) = (900, 480);
+/// The width and height of a chart without its title, legend and notes, in pixels.
+const SIZE: (u32, u32) = (900, 450);
 /// The largest magnitude that can be plotted, which leaves headroom for the arithmetic on axis ranges.
 /// Magnitudes below its reciprocal are plotted as 0.
 pub const MAX_MAGNITUDE: f64 = 1e100;
@@ -34,18 +39,23 @@ pub const MAX_MAGNITUDE: f64 = 1e100;
 const LOG_SCALE_RATIO: f64 = 10.0;
 /// The maximum number of lines in a chart. More would be hard to distinguish.
 pub const MAX_LINES: usize = 6;
-/// The maximum width of a character, in pixels.
-const CHAR_WIDTH: usize = 8;
+/// The font size of the ticks, the axes' titles and the legend.
+const LABEL_SIZE: i32 = 18;
+/// The width to allow for a character of that size, in pixels.
+const CHAR_WIDTH: usize = 9;
+/// The font size of the title, and the height and the number of characters of one of its lines.
+const TITLE_SIZE: i32 = 22;
+const TITLE_LINE_HEIGHT: i32 = 26;
+const TITLE_COLUMNS: usize = 80;
+/// The number of characters that fit along the y-axis.
+const Y_TITLE_COLUMNS: usize = 48;
 /// The height of a line of text, in pixels.
 const LINE_HEIGHT: i32 = 22;
-/// The width of the line sample in a legend entry, in pixels.
-const LEGEND_SAMPLE_WIDTH: i32 = 44;
-/// The radius of an isolated point, in pixels.
-const DOT_RADIUS: i32 = 3;
 /// Half the width of an error bar's cap, in pixels.
-const CAP_HALF_WIDTH: i32 = 4;
-/// The width of the labels and the title of the y-axis, in pixels.
-const Y_LABELS_WIDTH: i32 = 72;
+const CAP_HALF_WIDTH: i32 = 5;
+/// The width of the labels of the y-axis, and the height of the labels and the title of the x-axis, in pixels.
+const Y_LABELS_WIDTH: i32 = 64;
+const X_LABELS_HEIGHT: i32 = 52;
 /// The margin around the plot area, in pixels.
 const MARGIN: i32 = 16;
 
@@ -68,6 +78,9 @@ const PALETTE: [(RGBColor, &str); MAX_LINES] = [
 /// The SVG dash pattern of each line. The gaps keep lines visible where they coincide.
 const DASHES: [&str; MAX_LINES] = ["none", "14 5", "8 5", "3 4", "14 4 3 4", "8 4 3 4 3 4"];
 
+type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
+type Drawn = Result<(), DrawingAreaErrorKind<std::io::Error>>;
+
 /// A data point, as `(x, y)`.
 pub type Point = (f64, f64);
 
@@ -76,8 +89,8 @@ pub type Point = (f64, f64);
 pub struct Line {
     /// The label of the series in the legend.
     pub name: String,
-    /// The connected segments of the line, with gaps between them. A segment with one point is drawn as a
-    /// dot.
+    /// The connected segments of the line, with gaps between them. A segment with one point is drawn as the
+    /// marker of the series.
     pub strokes: Vec<Vec<Point>>,
     /// The error bars, as `(x, low, high)`.
     pub bars: Vec<(f64, f64, f64)>,
@@ -119,35 +132,51 @@ impl Chart {
         Ok(with_style(&svg))
     }
 
-    fn paint(
-        &self,
-        svg: &mut String,
-        spans: &[Range<f64>],
-        span_name: &str,
-    ) -> Result<(), DrawingAreaErrorKind<std::io::Error>> {
-        let Chart { title, across, up, lines, left_out, notes } = self;
-        let font = |size: i32| ("sans-serif", size).into_font().color(&FOREGROUND);
+    fn paint(&self, svg: &mut String, spans: &[Range<f64>], span_name: &str) -> Drawn {
+        let mut legend = Legend::default();
+        for (index, line) in self.lines.iter().take(MAX_LINES).enumerate() {
+            legend.add(Sample::Series(index, line), &line.name);
+        }
+        if !spans.is_empty() {
+            legend.add(Sample::Shade, span_name);
+        }
+        if self.left_out > 0 {
+            legend.add(Sample::Nothing, &format!("{} more not shown", self.left_out));
+        }
 
-        let more = if *left_out > 0 { Some(format!("{left_out} more not shown")) } else { None };
-        // Put the legend to the right of the plot area, so that it covers no data.
-        let characters = lines.iter().map(|line| &line.name).chain(&more).map(|name| width(name)).max();
-        let characters = characters.unwrap_or_default().max(width(span_name));
-        let legend_width =
-            if characters == 0 { 0 } else { LEGEND_SAMPLE_WIDTH + (characters * CHAR_WIDTH) as i32 + MARGIN };
-        let label_rows = across.label_rows(SIZE.0 as i32 - legend_width - Y_LABELS_WIDTH - 2 * MARGIN);
-        let extra_height = (label_rows - 1) * LINE_HEIGHT;
-
-        let footer_height = LINE_HEIGHT * i32::try_from(notes.len()).unwrap_or_default();
-        let canvas = SVGBackend::with_string(svg, (SIZE.0, SIZE.1 + (extra_height + footer_height) as u32))
-            .into_drawing_area();
+        let y_title = wrap(&self.up.title, Y_TITLE_COLUMNS);
+        let y_title_width = y_title.len() as i32 * LINE_HEIGHT;
+        let label_rows = self.across.label_rows(SIZE.0 as i32 - y_title_width - Y_LABELS_WIDTH - 2 * MARGIN);
+        let plot_height = SIZE.1 as i32 + (label_rows - 1) * LINE_HEIGHT;
+        let notes_height = MARGIN / 2 + self.notes.len() as i32 * LINE_HEIGHT;
+        let height = title_height(&self.title) + plot_height + legend.height() + notes_height;
+        let canvas = SVGBackend::with_string(svg, (SIZE.0, height as u32)).into_drawing_area();
         canvas.fill(&BACKGROUND)?;
-        let (above, footer) = canvas.split_vertically(SIZE.1 as i32 + extra_height);
-        let (area, legend) = above.split_horizontally(SIZE.0 as i32 - legend_width);
 
-        let mut chart = ChartBuilder::on(&area)
-            .caption(xml_safe(title), font(20))
+        let mut rest = canvas.clone();
+        paint_title(&take(&mut rest, title_height(&self.title)), &self.title)?;
+        let (beside, plot) = take(&mut rest, plot_height).split_horizontally(y_title_width);
+        for (line, column) in y_title.iter().zip(0..) {
+            let upward =
+                font(LABEL_SIZE).transform(FontTransform::Rotate270).pos(Pos::new(HPos::Center, VPos::Top));
+            let position = (MARGIN / 2 + column * LINE_HEIGHT, (SIZE.1 as i32 - X_LABELS_HEIGHT) / 2);
+            beside.draw(&Text::new(&**line, position, upward))?;
+        }
+        self.paint_plot(&canvas, &plot, spans, label_rows)?;
+        legend.paint(&take(&mut rest, legend.height()))?;
+        for (note, row) in self.notes.iter().zip(0..) {
+            rest.draw(&Text::new(xml_safe(note), (MARGIN, MARGIN / 2 + row * LINE_HEIGHT), font(13)))?;
+        }
+        canvas.present()
+    }
+
+    /// Draws the axes and the data in `area`, which is a part of `canvas`. The labels of the x-axis alternate between
+    /// `label_rows` rows.
+    fn paint_plot(&self, canvas: &Area<'_>, area: &Area<'_>, spans: &[Range<f64>], label_rows: i32) -> Drawn {
+        let Chart { across, up, lines, .. } = self;
+        let mut chart = ChartBuilder::on(area)
             .margin(MARGIN)
-            .x_label_area_size(44 + extra_height)
+            .x_label_area_size(X_LABELS_HEIGHT + (label_rows - 1) * LINE_HEIGHT)
             .y_label_area_size(Y_LABELS_WIDTH)
             .build_cartesian_2d(across.clone(), up.clone())?;
         chart
@@ -155,84 +184,92 @@ impl Chart {
             .bold_line_style(GRID)
             .light_line_style(BACKGROUND)
             .axis_style(FOREGROUND)
-            .label_style(font(14))
-            .axis_desc_style(font(15))
+            .label_style(font(LABEL_SIZE))
+            .axis_desc_style(font(LABEL_SIZE))
             .x_label_formatter(&|x| if label_rows == 1 { across.format_ext(x) } else { String::new() })
             .x_desc(xml_safe(&across.title))
-            .y_desc(xml_safe(&up.title))
             .draw()?;
         if label_rows > 1 {
             for (label, index) in across.labels.iter().zip(0..) {
                 let (x, axis_y) = chart.backend_coord(&(f64::from(index), up.from));
                 let x = x.min(SIZE.0 as i32 - (width(label) * CHAR_WIDTH / 2) as i32);
                 let y = axis_y + LINE_HEIGHT / 2 + index % label_rows * LINE_HEIGHT;
-                canvas.draw(&Text::new(&**label, (x, y), font(14).pos(Pos::new(HPos::Center, VPos::Top))))?;
+                canvas.draw(&Text::new(
+                    &**label,
+                    (x, y),
+                    font(LABEL_SIZE).pos(Pos::new(HPos::Center, VPos::Top)),
+                ))?;
             }
         }
-        let shade = SHADE.mix(SHADE_OPACITY).filled();
         chart.draw_series(
-            spans.iter().map(|span| Rectangle::new([(span.start, up.to), (span.end, up.from)], shade)),
+            spans.iter().map(|span| Rectangle::new([(span.start, up.to), (span.end, up.from)], shade())),
         )?;
 
-        let middle = Pos::new(HPos::Left, VPos::Center);
-        let mut legend_y = MARGIN + 2 * LINE_HEIGHT;
-        for (line, (color, _)) in lines.iter().zip(PALETTE) {
+        for (index, (line, (color, _))) in lines.iter().zip(PALETTE).enumerate() {
             for stroke in &line.strokes {
                 match stroke[..] {
-                    // A line of one point would be invisible.
-                    [point] => chart.draw_series([Circle::new(point, DOT_RADIUS, color.filled())])?,
-                    _ => chart.draw_series(LineSeries::new(stroke.iter().copied(), color.stroke_width(2)))?,
-                };
+                    [point] => Marker::of_line(index).draw(canvas, chart.backend_coord(&point))?,
+                    _ => {
+                        _ = chart
+                            .draw_series(LineSeries::new(stroke.iter().copied(), color.stroke_width(2)))?
+                    }
+                }
             }
-
             for &(x, low, high) in &line.bars {
                 let (_, top) = chart.backend_coord(&(x, high));
                 let (x, bottom) = chart.backend_coord(&(x, low));
-                // Draw error bars as rectangles, because the style sheet would apply the series' dashes to a
-                // line.
-                let blocks = [
-                    [(x, top), (x + 2, bottom)],
-                    [(x - CAP_HALF_WIDTH, top), (x + CAP_HALF_WIDTH + 2, top + 2)],
-                    [(x - CAP_HALF_WIDTH, bottom - 2), (x + CAP_HALF_WIDTH + 2, bottom)],
-                ];
-                for block in blocks {
-                    canvas.draw(&Rectangle::new(block, color.filled()))?;
-                }
+                paint_error_bar(canvas, x, top..bottom, color)?;
             }
-
-            if line.name.is_empty() {
-                continue;
-            }
-            legend.draw(&PathElement::new(
-                [(0, legend_y), (LEGEND_SAMPLE_WIDTH - 8, legend_y)],
-                color.stroke_width(3),
-            ))?;
-            legend.draw(&Text::new(
-                line.name.as_str(),
-                (LEGEND_SAMPLE_WIDTH, legend_y),
-                font(14).pos(middle),
-            ))?;
-            legend_y += LINE_HEIGHT;
         }
-
-        if !spans.is_empty() {
-            legend
-                .draw(&Rectangle::new([(0, legend_y - 8), (LEGEND_SAMPLE_WIDTH - 8, legend_y + 8)], shade))?;
-            legend.draw(&Text::new(
-                xml_safe(span_name),
-                (LEGEND_SAMPLE_WIDTH, legend_y),
-                font(14).pos(middle),
-            ))?;
-            legend_y += LINE_HEIGHT;
-        }
-        if let Some(more) = more {
-            legend.draw(&Text::new(more, (LEGEND_SAMPLE_WIDTH, legend_y), font(14).pos(middle)))?;
-        }
-        for (note, row) in notes.iter().zip(0..) {
-            footer.draw(&Text::new(xml_safe(note), (MARGIN, row * LINE_HEIGHT), font(13)))?;
-        }
-        canvas.present()
+        Ok(())
     }
+}
+
+/// Draws an error bar as rectangles, because the style sheet would apply the series' dashes to a line.
+fn paint_error_bar(
+    area: &Area<'_>,
+    x: i32,
+    Range { start: top, end: bottom }: Range<i32>,
+    color: RGBColor,
+) -> Drawn {
+    let blocks = [
+        [(x - 1, top), (x + 1, bottom)],
+        [(x - CAP_HALF_WIDTH, top - 1), (x + CAP_HALF_WIDTH, top + 1)],
+        [(x - CAP_HALF_WIDTH, bottom - 1), (x + CAP_HALF_WIDTH, bottom + 1)],
+    ];
+    for block in blocks {
+        area.draw(&Rectangle::new(block, color.filled()))?;
+    }
+    Ok(())
+}
+
+/// Returns the height that [`paint_title`] needs, in pixels.
+fn title_height(title: &str) -> i32 {
+    MARGIN / 2 + wrap(title, TITLE_COLUMNS).len() as i32 * TITLE_LINE_HEIGHT
+}
+
+/// Draws the title of a figure, in as many lines as it needs.
+fn paint_title(area: &Area<'_>, title: &str) -> Drawn {
+    for (line, row) in wrap(title, TITLE_COLUMNS).into_iter().zip(0..) {
+        let position = (SIZE.0 as i32 / 2, MARGIN * 3 / 4 + row * TITLE_LINE_HEIGHT);
+        area.draw(&Text::new(line, position, font(TITLE_SIZE).pos(Pos::new(HPos::Center, VPos::Top))))?;
+    }
+    Ok(())
+}
+
+/// Splits the top `height` pixels off `rest`, and returns them.
+fn take<'a>(rest: &mut Area<'a>, height: i32) -> Area<'a> {
+    let (top, below) = rest.split_vertically(height);
+    *rest = below;
+    top
+}
+
+fn font(size: i32) -> TextStyle<'static> {
+    ("sans-serif", size).into_font().color(&FOREGROUND)
+}
+
+fn shade() -> ShapeStyle {
+    SHADE.mix(SHADE_OPACITY).filled()
 }
 
 /// Inserts the style sheet with the dash patterns and the dark theme.

@@ -1,4 +1,4 @@
-//! Sanitizes and abbreviates the labels of a chart.
+//! Sanitizes, abbreviates and wraps the labels of a chart.
 
 /// The maximum width of a label, in columns. A wide character takes 2 columns.
 const MAX_LABEL_WIDTH: usize = 24;
@@ -39,4 +39,23 @@ fn char_width(character: char) -> usize {
 /// Estimates the width of `text` in columns.
 pub(crate) fn width(text: &str) -> usize {
     text.chars().map(char_width).sum()
+}
+
+/// Breaks `text` into lines of at most `columns` columns, at spaces where possible.
+pub(crate) fn wrap(text: &str, columns: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    for character in xml_safe(text).chars() {
+        line.push(character);
+        if width(&line) > columns {
+            let end = line.rfind(' ').unwrap_or(line.len() - character.len_utf8());
+            let rest = line.split_off(end);
+            lines.push(line);
+            line = rest.trim_start().to_owned();
+        }
+    }
+    if !line.is_empty() {
+        lines.push(line);
+    }
+    lines
 }

@@ -1,19 +1,20 @@
 //! Draws runs over time, one below the other on a shared time axis. Each run has a lane with its faults and
 //! leaders, a panel with the latency of its requests, and a panel with its throughput.
 
+use crate::marker::Marker;
 use crate::names::{abbreviate, width, xml_safe};
 use crate::{
-    Axis, BACKGROUND, FOREGROUND, GRID, LINE_HEIGHT, MARGIN, PALETTE, Point, SHADE, SIZE, with_style,
+    Area, Axis, BACKGROUND, Drawn, FOREGROUND, GRID, LINE_HEIGHT, MARGIN, PALETTE, Point, SHADE, SIZE, font,
+    paint_title, take, title_height, with_style,
 };
-use plotters::coord::Shift;
 use plotters::coord::ranged1d::Ranged;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// The height of the title and the legend, in pixels.
-const HEADER_HEIGHT: i32 = 62;
+/// The height of the legend of the symbols, in pixels.
+const HEADER_HEIGHT: i32 = 32;
 /// The height of a run's two panels, in pixels.
 const LATENCY_HEIGHT: i32 = 190;
 const THROUGHPUT_HEIGHT: i32 = 160;
@@ -31,7 +32,7 @@ const MAX_ROWS: usize = 4;
 const FAULT_OPACITY: f64 = 0.16;
 /// The number of kinds in one row of the legend.
 const KINDS_PER_ROW: usize = 3;
-/// The number of symbols for kinds: each color as a dot, and as a ring. Further kinds share the last one.
+/// The number of symbols for kinds: each shape filled, and hollow. Further kinds share the last one.
 const MAX_KINDS: usize = 2 * PALETTE.len();
 /// The distance between the crosses of two kinds, in pixels.
 const CROSS_ROW_HEIGHT: i32 = 9;
@@ -39,9 +40,6 @@ const CROSS_ROW_HEIGHT: i32 = 9;
 const REQUEST: RGBColor = PALETTE[0].0;
 const INCOMPLETE: RGBColor = PALETTE[1].0;
 const LEADER: RGBColor = PALETTE[2].0;
-
-type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
-type Drawn = Result<(), DrawingAreaErrorKind<std::io::Error>>;
 
 /// A figure of one or more runs. All runs share the three axes.
 #[derive(Clone, Debug)]
@@ -163,7 +161,8 @@ impl Timeline {
         let panels_height = self.runs.len() as i32 * (LINE_HEIGHT + LATENCY_HEIGHT + THROUGHPUT_HEIGHT);
         let kinds_height =
             self.kind_names().len().min(MAX_KINDS).div_ceil(KINDS_PER_ROW) as i32 * LINE_HEIGHT;
-        let height = HEADER_HEIGHT
+        let height = title_height(&self.title)
+            + HEADER_HEIGHT
             + kinds_height
             + lanes_height
             + panels_height
@@ -173,13 +172,14 @@ impl Timeline {
         canvas.fill(&BACKGROUND)?;
 
         let mut rest = canvas.clone();
+        paint_title(&take(&mut rest, title_height(&self.title)), &self.title)?;
         self.paint_header(&take(&mut rest, HEADER_HEIGHT))?;
         self.paint_kinds(&take(&mut rest, kinds_height))?;
         for (run, [faults, leaders]) in self.runs.iter().zip(&lanes) {
             write(&take(&mut rest, LINE_HEIGHT), &run.name, (MARGIN, LINE_HEIGHT / 2), 17, FOREGROUND)?;
             faults.paint(&take(&mut rest, faults.height), SHADE, FOREGROUND)?;
             leaders.paint(&take(&mut rest, leaders.height), LEADER, LEADER)?;
-            self.paint_latency(run, &take(&mut rest, LATENCY_HEIGHT))?;
+            self.paint_latency(run, &canvas, &take(&mut rest, LATENCY_HEIGHT))?;
             self.paint_throughput(run, &take(&mut rest, THROUGHPUT_HEIGHT))?;
         }
         for note in &notes {
@@ -188,9 +188,8 @@ impl Timeline {
         canvas.present()
     }
 
-    /// Draws the title, and a legend of the symbols that the runs have.
+    /// Draws a legend of the symbols that the runs have.
     fn paint_header(&self, area: &Area<'_>) -> Drawn {
-        write(area, &self.title, (MARGIN, 20), 20, FOREGROUND)?;
         let y = HEADER_HEIGHT - 15;
         let mut x = MARGIN;
         // Writes the text of an entry, and returns the position of its symbol.
@@ -242,22 +241,25 @@ impl Timeline {
         for (index, name) in names.into_iter().enumerate() {
             let x = MARGIN + 8 + (index % KINDS_PER_ROW * SIZE.0 as usize / KINDS_PER_ROW) as i32;
             let y = (index / KINDS_PER_ROW) as i32 * LINE_HEIGHT + ROW_HEIGHT / 2;
-            area.draw(&Circle::new((x, y), 4, dot_style(index)))?;
+            marker(index, 5).draw(area, (x, y))?;
             write(area, &abbreviate(name), (x + 14, y), 13, FOREGROUND)?;
         }
         Ok(())
     }
 
-    fn paint_latency(&self, run: &Run, area: &Area<'_>) -> Drawn {
+    /// Draws the panel of the latencies in `area`, which is a part of `canvas`.
+    fn paint_latency(&self, run: &Run, canvas: &Area<'_>, area: &Area<'_>) -> Drawn {
         let mut chart = self.panel(run, area, &self.latency, 0)?;
         let names = self.kind_names();
         let mut cross_y = 0;
         for kind in &run.kinds {
             let index = names.iter().position(|name| *name == kind.name).unwrap_or(0).min(MAX_KINDS - 1);
-            let dot = dot_style(index);
-            chart.draw_series(kind.requests.iter().map(|point| Circle::new(*point, 2, dot)))?;
+            let dot = marker(index, if names.is_empty() { 2 } else { 3 });
+            for point in &kind.requests {
+                dot.draw(canvas, chart.backend_coord(point))?;
+            }
 
-            let style = if names.is_empty() { INCOMPLETE.stroke_width(2) } else { dot.stroke_width(2) };
+            let style = if names.is_empty() { INCOMPLETE } else { PALETTE[dot.series].0 }.stroke_width(2);
             let anchors = kind.incomplete.iter().map(|start| EmptyElement::at((*start, self.latency.to)));
             chart.draw_series(anchors.map(|anchor| anchor + Cross::new((0, cross_y), 4, style)))?;
             // The kinds often fail together, and their crosses would cover each other.
@@ -287,7 +289,6 @@ impl Timeline {
     ) -> Result<ChartContext<'a, SVGBackend<'b>, Cartesian2d<Axis, Axis>>, DrawingAreaErrorKind<std::io::Error>>
     {
         let max_ticks = ((area.dim_in_pixel().1 as i32 - x_labels_height) / ROW_HEIGHT) as usize;
-        let font = |size: i32| ("sans-serif", size).into_font().color(&FOREGROUND);
         let mut chart = ChartBuilder::on(area)
             .margin(MARGIN)
             .margin_top(8)
@@ -319,17 +320,9 @@ impl Timeline {
     }
 }
 
-/// Returns the style of the dots of the kind at `index`.
-fn dot_style(index: usize) -> ShapeStyle {
-    let (color, _) = PALETTE[index % PALETTE.len()];
-    if index < PALETTE.len() { color.filled() } else { color.stroke_width(1) }
-}
-
-/// Splits the top `height` pixels off `rest`, and returns them.
-fn take<'a>(rest: &mut Area<'a>, height: i32) -> Area<'a> {
-    let (top, below) = rest.split_vertically(height);
-    *rest = below;
-    top
+/// Returns the symbol of the kind at `index`.
+fn marker(index: usize, radius: i32) -> Marker {
+    Marker { series: index % PALETTE.len(), radius, is_hollow: index >= PALETTE.len() }
 }
 
 /// Writes `text` so that the middle of its left edge is at `position`.

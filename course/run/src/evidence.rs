@@ -3,7 +3,7 @@
 //! Otherwise, a bound on an outage would be met by a run without that outage, and a table would attribute noise to a key.
 
 use crate::subject::Subject;
-use crate::sweep::{canonical_key, standard_key};
+use crate::sweep::{TRANSPORT, canonical_key, standard_key};
 use anyhow::{Result, bail};
 use serde_json::{Map, Value};
 use simnet::WorldKind;
@@ -113,6 +113,9 @@ impl<'a> Intended<'a> {
         if let Some(setting @ ("delay" | "loss")) = ignored.strip_prefix("network.") {
             let world = if self.setting.world.has_links() { "" } else { " with --on mininet" };
             ways.push(format!("use topology.{setting} instead{world}"));
+        }
+        if ignored == TRANSPORT {
+            ways.push("add links with --topo single, and set their loss with topology.loss".to_owned());
         }
         if ways.is_empty() {
             return format!(

@@ -76,7 +76,7 @@ pub struct Args {
     /// Write the space-time diagram as SVG. For a long run, it shows the beginning and the end
     #[arg(long, value_name = "FILE", help_heading = "Diagram")]
     svg: Option<PathBuf>,
-    /// Write each request and delivery of the run to this CSV file, with its times and its outcome
+    /// Write each request and delivery of the run or study to this CSV file, with its times and its outcome
     #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub operations: Option<PathBuf>,
     /// Write each request and delivery of the run or study to this file as line protocol, for InfluxDB
@@ -92,7 +92,7 @@ pub struct Args {
     size: Size,
     /// Run the experiment in two worlds, such as `sim,local`, and compare the first world's predictions with
     /// the second's measurements
-    #[arg(long, value_name = "WORLD,WORLD", value_parser = study::worlds, conflicts_with_all = ["on", "page", "svg", "links", "operations", "no_diagram"], help_heading = "Studies")]
+    #[arg(long, value_name = "WORLD,WORLD", value_parser = study::worlds, conflicts_with_all = ["on", "page", "svg", "links", "no_diagram"], help_heading = "Studies")]
     pub compare: Option<[String; 2]>,
     /// The flags for repeated runs and parameter sweeps.
     #[command(flatten)]

@@ -26,6 +26,9 @@ pub struct Flags {
     /// Resume a study although the program has changed, and count the rows of its earlier versions
     #[arg(long, requires = "csv", help_heading = "Studies")]
     pub reuse_outdated: bool,
+    /// Show the 95% confidence interval of each median instead of the interquartile range. It needs at least 6 runs
+    #[arg(long, help_heading = "Studies")]
+    pub confidence: bool,
     /// Plot the medians and their spread as SVG
     #[arg(long, value_name = "FILE", group = "figure", help_heading = "Figures")]
     pub plot: Option<PathBuf>,
@@ -71,6 +74,7 @@ impl Flags {
     pub fn is_requested(&self) -> bool {
         self.runs.is_some()
             || !self.sweep.is_empty()
+            || self.confidence
             || self.warmup.is_some()
             || [&self.csv, &self.plot, &self.cdf].iter().any(|file| file.is_some())
     }

@@ -104,6 +104,7 @@ const FOR_STUDENTS: &[&str] = &[
 /// The reference pages for running and measuring programs.
 const FOR_EXPERIMENTERS: &[&str] = &[
     "docs/experiments.md",
+    "docs/experiments/project.md",
     "docs/experiments/measures.md",
     "docs/experiments/operations.md",
     "docs/experiments/database.md",

@@ -191,7 +191,7 @@ fn show_table_and_chart(
     let &Study { workspace, subject, runs, seed, .. } = points.study;
     let runs = match runs {
         1 => String::new(),
-        runs => format!(", medians of {runs} runs with interquartile ranges"),
+        runs => format!(", medians of {runs} runs with {}", points.study.spread_name()),
     };
     let [predicts, measures] = worlds;
     let factor = points.study.timeout_factor_text();
@@ -249,7 +249,7 @@ fn svg(title: &str, worlds: &[String; 2], rows: &[&Row], caption: &[String]) -> 
     }
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"960\" height=\"{height}\">\n\
-         <style>svg{{background:#fff;font:12px sans-serif}}.w0{{fill:#357}}.w1{{fill:#b53}}</style>\n\
+         <style>svg{{background:#fff;font:12px sans-serif}}.w0{{fill:#357}}.w1{{fill:#ea6}}</style>\n\
          <text x=\"10\" y=\"20\" font-weight=\"bold\">{title}</text>\n\
          <rect class=\"w0\" x=\"10\" y=\"32\" width=\"12\" height=\"12\"/><text x=\"26\" y=\"42\">{}</text>\n\
          <rect class=\"w1\" x=\"110\" y=\"32\" width=\"12\" height=\"12\"/><text x=\"126\" y=\"42\">{}</text>\n\

@@ -37,6 +37,7 @@ mod starter;
 mod strays;
 mod stuck;
 mod student;
+mod studies;
 mod systems;
 mod tasks_and_parts;
 mod teaching_material;

@@ -14,6 +14,7 @@ pub(crate) fn course(line: &str, more: &[&str]) -> CommandOutput {
     let arguments: Vec<&str> = line.split_whitespace().chain(more.iter().copied()).collect();
     let mut command = fixture::command(Path::new(ROOT), &arguments);
     let package = match arguments[1] {
+        "06" => "lab-coordination",
         "07" => "lab-paxos",
         "12" => "lab-pubsub",
         "14" => "lab-shards",

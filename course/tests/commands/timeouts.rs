@@ -1,39 +1,13 @@
 //! Tests the timeout factor, and what a chosen network keeps of a default experiment, with real labs.
 
 use crate::shapes::{course, report};
+use crate::studies::Files;
 use serde_json::{Value, json};
 use std::fs;
-use tempfile::TempDir;
 
 /// One switch with links of 50 ms. A round trip takes 200 ms, and lab 07's timers are meant for 30 ms.
 const SLOW: &str = "topology.delay = '50ms'\n";
 const SLOW_FACTOR: u32 = 7;
-
-/// A temporary directory for the files of one test.
-struct Files(TempDir);
-
-impl Files {
-    fn new() -> Self {
-        Files(tempfile::tempdir().unwrap())
-    }
-
-    fn path(&self, name: &str) -> String {
-        self.0.path().join(name).display().to_string()
-    }
-
-    /// Writes an experiment, and returns its path.
-    fn experiment(&self, text: &str) -> String {
-        fs::write(self.path("e.toml"), text).unwrap();
-        self.path("e.toml")
-    }
-
-    /// Returns the cells of one column of `runs.csv`, or `None` if there is no such column.
-    fn column(&self, heading: &str) -> Option<Vec<String>> {
-        let mut reader = csv::Reader::from_path(self.path("runs.csv")).unwrap();
-        let position = reader.headers().unwrap().iter().position(|cell| cell == heading)?;
-        Some(reader.records().map(|row| row.unwrap()[position].to_owned()).collect())
-    }
-}
 
 #[test]
 fn timers_and_limit_follow_the_network() {

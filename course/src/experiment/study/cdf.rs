@@ -22,6 +22,8 @@ use std::path::Path;
 const COLUMN_SUFFIX: &str = " [distribution]";
 /// The smallest vertical distance between two corners of a line, which keeps the file small.
 const MIN_STEP: f64 = 0.001;
+/// The number of markers on each of several lines.
+const MARKERS: usize = 4;
 
 /// Returns the CSV cells for a run's distributions. Each has the number of samples and their quantiles in
 /// microseconds, as in `n=3 10 12 40`. A per-node or per-site latency is stored only if it is among the `selected` metrics.
@@ -94,6 +96,19 @@ fn steps(mut samples: Vec<(u64, f64)>, scale: f64) -> Vec<(f64, f64)> {
     corners
 }
 
+/// Returns the markers on the `corners` of the line with this `index` among `lines`. Each line has them at other heights, so
+/// that lines that coincide can be told apart.
+fn markers(corners: &[(f64, f64)], index: usize, lines: usize) -> Vec<Vec<(f64, f64)>> {
+    let mut markers = Vec::new();
+    for position in (index..MARKERS * lines).step_by(lines) {
+        let height = (position as f64 + 0.5) / (MARKERS * lines) as f64;
+        if let Some(&(x, _)) = corners.iter().find(|(_, fraction)| *fraction >= height) {
+            markers.push(vec![(x, height)]);
+        }
+    }
+    markers
+}
+
 /// The data of one line.
 struct Distribution<'a> {
     /// The entry in the legend.
@@ -159,12 +174,17 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
 
     let mut measured = Vec::new();
     let mut predicted = Vec::new();
-    for Distribution { name, point, samples } in distributions {
+    let count = distributions.len().min(MAX_LINES);
+    for (index, Distribution { name, point, samples }) in distributions.into_iter().enumerate() {
         if let Some(us) = predicted_us(point) {
             let vertical = vec![(us / scale, 0.0), (us / scale, 1.0)];
             predicted.push(Line { name: name.clone(), strokes: vec![vertical], bars: Vec::new() });
         }
-        measured.push(Line { name, strokes: vec![steps(samples, scale)], bars: Vec::new() });
+        let mut strokes = vec![steps(samples, scale)];
+        if count > 1 {
+            strokes.extend(markers(&strokes[0], index, count));
+        }
+        measured.push(Line { name, strokes, bars: Vec::new() });
     }
     if measured.len() + predicted.len() > MAX_LINES && !predicted.is_empty() {
         // The predictions share one entry of the legend, so that they all fit.
@@ -173,7 +193,7 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     }
     let lines = style::with_predictions(measured, predicted, latency, &study.measure);
 
-    let pooled = if latency == "failover" { "failovers" } else { "completed requests" };
+    let pooled = if latency == "failover" { "failovers" } else { "completed operations" };
     let mut notes = vec![format!(
         "Each line pools the {pooled} of {}.",
         course_run::show::count(study.runs as usize, "run")

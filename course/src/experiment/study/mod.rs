@@ -3,15 +3,19 @@
 
 mod cdf;
 mod combinations;
+mod confidence;
 mod line_protocol;
+mod log_files;
 pub(crate) mod notes;
 pub(crate) mod omitted;
+mod operations_csv;
 mod options;
 pub(crate) mod overload;
 mod placement;
 mod plot;
 mod points;
 mod progress;
+mod quantities;
 mod runs;
 mod saved;
 mod scripts;
@@ -33,7 +37,7 @@ use course_run::study::MAX_RUNS;
 use course_run::subject::{self, Subject};
 use course_run::sweep::{self, Sweep};
 use course_run::workspace::Workspace;
-use line_protocol::PointsFile;
+use log_files::LogFiles;
 use options::{check_expected, measure_with_flags, requested_sweeps};
 use saved::has_operations;
 use scripts::Scripts;
@@ -87,7 +91,7 @@ struct Performed<'a> {
     to_draw: Vec<timeline::Named>,
     /// The run of a system that an error has cut short, which ends the study.
     failed: Option<timeline::Named>,
-    points_file: Option<PointsFile<'a>>,
+    log_files: Option<LogFiles<'a>>,
     /// The invariants whose violation has been printed.
     violated: BTreeSet<String>,
     /// The versions of a system's files that the runs have used.
@@ -99,15 +103,21 @@ struct Performed<'a> {
 pub fn run(request: &Request) -> Result<u8> {
     let &Request { args, workspace, ref subject, seed, ref claims, .. } = request;
     let subject = subject.as_ref();
-    if args.shows_one_run() || args.operations.is_some() {
+    if args.shows_one_run() {
         bail!(
-            "--operations, --page, --svg and --links apply to a single run and cannot be used in a study; next: remove them, and save the operations with --points"
+            "--page, --svg and --links apply to a single run and cannot be used in a study; next: remove them"
         );
     }
     let flags = &args.study;
     let runs = flags.runs.unwrap_or(claims.measure.runs);
     if !(1..=MAX_RUNS).contains(&runs) {
         bail!("measure.runs must be 1–{MAX_RUNS}, got {runs}");
+    }
+    if flags.confidence && runs < confidence::MIN_RUNS {
+        bail!(
+            "--confidence needs at least {0} runs, because fewer have no 95% interval, got {runs}; next: pass --runs {0}",
+            confidence::MIN_RUNS
+        );
     }
 
     let sweeps = requested_sweeps(args, claims)?;
@@ -122,7 +132,7 @@ pub fn run(request: &Request) -> Result<u8> {
         timeline::check(path, sweeps.iter().map(|sweep| sweep.values.len()).product())?;
     }
     check_expected(&measure)?;
-    let mut performed = Performed { points_file: PointsFile::requested(args)?, ..Performed::default() };
+    let mut performed = Performed { log_files: LogFiles::of_study(args, &sweeps)?, ..Performed::default() };
 
     let program = subject.program(workspace, args.profile)?;
     let folder = tempfile::tempdir()?;
@@ -163,8 +173,8 @@ pub fn run(request: &Request) -> Result<u8> {
         return Ok(status);
     }
 
-    if let Some(file) = &mut performed.points_file {
-        file.remove_others()?;
+    if let Some(files) = &mut performed.log_files {
+        files.remove_others()?;
     }
 
     let points = Points::new(&study, &rows);
@@ -193,8 +203,10 @@ fn write_figures(request: &Request, points: &Points<'_>, rows: &[Row], performed
         caption.extend(notes::caption(&notes::of(points)));
         timeline::plot(request, &performed.to_draw, caption, path)?;
     }
-    if let Some(path) = &args.points {
-        args.print(&format!("points: {}\n", workspace.shown(path)));
+    if let Some(files) = &performed.log_files {
+        for file in &files.all {
+            args.print(&format!("{}: {}\n", file.contents(), workspace.shown(file.path)));
+        }
         if !rows.iter().any(has_operations) {
             warn("warning: no run has requests or deliveries to write");
         }
@@ -225,6 +237,11 @@ impl Study<'_> {
             Some(factor @ 2..) => format!(", timeout factor {factor}"),
             _ => String::new(),
         }
+    }
+
+    /// Returns what the ranges beside the medians are.
+    pub fn spread_name(&self) -> &'static str {
+        if self.args.study.confidence { "95% confidence intervals" } else { "interquartile ranges" }
     }
 
     /// Returns a canonical key as the user wrote it.

@@ -13,19 +13,27 @@ pub(super) const MAX_LISTED: usize = 6;
 /// of its measures are latencies, so they are recognized by having this measure.
 const LATENCY_MAXIMUM: &str = " longest";
 
+/// Returns the names of the study's latencies. Each is also the name of its median.
+pub fn latencies(points: &Points<'_>) -> Vec<String> {
+    let measures = points.measures();
+    measures
+        .iter()
+        .filter_map(|measured| measured.name.strip_suffix(LATENCY_MAXIMUM))
+        .map(str::to_owned)
+        .collect()
+}
+
 /// Returns one sentence for each latency among the `shown` measures that omits an operation.
 pub fn sentences<'a>(points: &Points<'_>, shown: impl IntoIterator<Item = &'a str>) -> Vec<String> {
-    let measures = points.measures();
-    let all_latencies: Vec<&str> =
-        measures.iter().filter_map(|measured| measured.name.strip_suffix(LATENCY_MAXIMUM)).collect();
+    let all_latencies = latencies(points);
 
     let mut latencies = BTreeSet::new();
     for name in shown {
-        if all_latencies.contains(&latency_of(name)) {
+        if all_latencies.iter().any(|latency| latency == latency_of(name)) {
             latencies.insert(latency_of(name));
         } else if ["p50", "p90", "p99", "max"].iter().any(|suffix| name.ends_with(suffix)) {
             // A lab's own percentile, such as `humidity p50`, is computed from the operations of its first latency.
-            latencies.extend(all_latencies.first().copied());
+            latencies.extend(all_latencies.first().map(String::as_str));
         }
     }
 

@@ -9,55 +9,35 @@
 
 use super::omitted;
 use super::points::{Point, Points, Quartiles};
+use super::quantities::BaseUnit;
 use super::style::{self, unit_of};
 use anyhow::{Context, Result, bail, ensure};
-use course_run::measures::{THROUGHPUT, UNREACHED};
+use course_run::measures::{Measured, THROUGHPUT, UNREACHED};
 use course_run::run::Args;
 use course_run::show;
 use course_run::sweep::{Sweep, canonical_key};
-use simnet::delay::parse_us;
 use simnet::lab::measure::{Measure, Scale, Unit};
 use simnet::nearest::hint;
 use simnet_chart::{Axis, Line, MAX_LINES};
 use std::path::Path;
 
 /// The horizontal offset between the dots of different lines on a categorical axis, in categories.
-const DOT_OFFSET: f64 = 0.04;
-/// The suffixes of numeric values, each with the unit to show on the axis.
-const SUFFIX_UNITS: [(&str, &str); 5] =
-    [("", ""), ("%", "%"), ("kbit", "kbit/s"), ("mbit", "Mbit/s"), ("gbit", "Gbit/s")];
+const DOT_OFFSET: f64 = 0.1;
+/// Units of bandwidth and their bits per second, largest first.
+const RATE_UNITS: [(&str, f64); 3] = [("Gbit/s", 1e9), ("Mbit/s", 1e6), ("kbit/s", 1e3)];
 
-/// Parses values such as `10%`, `2.5ms` or `7` into numbers and their common unit. Returns `None` if they
+/// Parses values such as `10%`, `2.5ms` or `7` into numbers in the unit that suits the largest. Returns `None` if they
 /// have no common unit.
 fn parse_quantities(values: &[String]) -> Option<(Vec<f64>, &'static str)> {
-    for (suffix, unit) in SUFFIX_UNITS {
-        if let Some(numbers) = parse_with_suffix(values, suffix) {
-            return Some((numbers, unit));
-        }
-    }
-
-    // Times may have different suffixes, so convert them all to the unit that suits the longest.
-    let mut times_us = Vec::new();
-    for value in values {
-        let us = parse_us(value).ok()?;
-        times_us.push(us as f64);
-    }
-    let longest_us = times_us.iter().copied().fold(0.0, f64::max);
-    let (unit, scale) = unit_of(longest_us);
-    Some((times_us.into_iter().map(|us| us / scale).collect(), unit))
-}
-
-/// Returns the numbers in `values`, or `None` unless each value is a finite number followed by `suffix`.
-fn parse_with_suffix(values: &[String], suffix: &str) -> Option<Vec<f64>> {
-    let mut numbers = Vec::new();
-    for value in values {
-        let number: f64 = value.strip_suffix(suffix)?.parse().ok()?;
-        if !number.is_finite() {
-            return None;
-        }
-        numbers.push(number);
-    }
-    Some(numbers)
+    let (base_unit, numbers) = BaseUnit::parse_all(values)?;
+    let largest = numbers.iter().copied().fold(0.0, f64::max);
+    let (unit, scale) = match base_unit {
+        BaseUnit::None => ("", 1.0),
+        BaseUnit::Percent => ("%", 1.0),
+        BaseUnit::Microseconds => unit_of(largest),
+        BaseUnit::BitsPerSecond => RATE_UNITS.into_iter().find(|(_, scale)| largest >= *scale)?,
+    };
+    Some((numbers.into_iter().map(|number| number / scale).collect(), unit))
 }
 
 /// Returns the x-axis, the position of each value on it, and whether the points should be connected.
@@ -83,15 +63,16 @@ fn x_axis(Sweep { written: key, values, .. }: &Sweep, settings: &Measure) -> Res
     Ok((axis.with_ticks_at(&sorted), numbers, true))
 }
 
-/// Builds one line of the plot: medians as dots, interquartile ranges as error bars, and a gap at each
+/// Builds one line of the plot: medians as dots, their spreads as error bars, and a gap at each
 /// missing median.
 ///
-/// Values are divided by `scale`. An error bar with no upper quartile extends to `top`.
+/// Values are divided by `scale`. An error bar with no upper end extends to `top`.
 fn line(name: String, points: &[(f64, Quartiles)], is_connected: bool, scale: f64, top: f64) -> Line {
     let mut strokes = vec![Vec::new()];
     let mut dots = Vec::new();
     let mut bars = Vec::new();
-    for &(x, Quartiles { low, median, high, .. }) in points {
+    for &(x, quartiles) in points {
+        let median = quartiles.median;
         if median == UNREACHED {
             strokes.push(Vec::new());
             continue;
@@ -99,7 +80,9 @@ fn line(name: String, points: &[(f64, Quartiles)], is_connected: bool, scale: f6
         let point = (x, median as f64 / scale);
         dots.push(vec![point]);
         strokes.last_mut().expect("`strokes` starts with one element").push(point);
-        if low < high {
+        if let Some([low, high]) = quartiles.range()
+            && low < high
+        {
             let bar_top = if high == UNREACHED { top } else { high as f64 / scale };
             bars.push((x, low as f64 / scale, bar_top));
         }
@@ -161,7 +144,8 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let mut reached: Vec<u64> = Vec::new();
     for (_, quartiles) in measured.iter().take(MAX_LINES).chain(&predicted).flat_map(|series| &series.values)
     {
-        reached.extend([quartiles.low, quartiles.median, quartiles.high]);
+        reached.push(quartiles.median);
+        reached.extend(quartiles.range().into_iter().flatten());
     }
     reached.retain(|number| *number != UNREACHED);
     let Some(max) = reached.iter().max() else {
@@ -177,7 +161,8 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let name = if selected.len() > 1 { quantity } else { &measure.name };
     let is_other_measure = study.measure.only.first().is_some_and(|first| first != name);
     let given_label = if is_other_measure { &study.args.study.y_label } else { &study.measure.y_label };
-    let label = given_label.clone().unwrap_or_else(|| style::label(name, unit));
+    let label =
+        given_label.clone().unwrap_or_else(|| style::label(name, unit) + &statistic(points, &selected));
     let up = style::axis(reached.iter().map(|number| *number as f64 / scale), study.measure.y_scale, label)?;
 
     let measured = lines(measured, is_connected, scale, up.to);
@@ -192,6 +177,16 @@ pub fn plot(points: &Points<'_>, path: &Path) -> Result<String> {
     let mut caption = notes(points, measure.unit);
     caption.extend(omitted::sentences(points, selected.iter().map(|measure| &*measure.name)));
     style::write(points, (across, up), all, caption, path)
+}
+
+/// Returns the end of the y-axis's label, which says that the plot shows medians if it does.
+fn statistic(points: &Points<'_>, selected: &[Measured]) -> String {
+    let latencies = omitted::latencies(points);
+    match points.study.runs {
+        1 if selected.iter().all(|measure| latencies.contains(&measure.name)) => ", median".to_owned(),
+        1 => String::new(),
+        runs => format!(", median of {runs} runs"),
+    }
 }
 
 /// Builds a [`line()`] for each of `series`.
@@ -239,14 +234,19 @@ fn series(points: &Points<'_>, x: &Sweep, positions: &[f64], measure: &str) -> V
 
 /// Returns the part of the caption that explains the points and bars.
 fn notes(points: &Points<'_>, unit: Unit) -> Vec<String> {
+    let (bars, open_bar) = if points.study.args.study.confidence {
+        ("95% confidence intervals, for points with at least 6 values", "no upper end")
+    } else {
+        ("25th to 75th percentile", "over 25%")
+    };
     let runs = match points.study.runs {
         1 => "Each point is one run.".to_owned(),
-        runs => format!("Points: medians of {runs} runs. Bars: 25th to 75th percentile."),
+        runs => format!("Points: medians of {runs} runs. Bars: {bars}."),
     };
     let all: usize = points.all.iter().map(Point::runs).sum();
     let unfinished = all - points.all.iter().map(Point::finished).sum::<usize>();
     let counted = match unit {
-        Unit::Time => "as slowest. No point: over 50% unfinished. Bar to the top: over 25%.",
+        Unit::Time => &format!("as slowest. No point: over 50% unfinished. Bar to the top: {open_bar}."),
         _ => "with their partial results.",
     };
 
@@ -260,6 +260,7 @@ fn notes(points: &Points<'_>, unit: Unit) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::experiment::study::points::Spread;
 
     fn sweep(text: &str) -> Sweep {
         text.parse().unwrap()
@@ -273,13 +274,16 @@ mod tests {
         };
         assert_eq!(drawn("topology.loss=0%,10%"), (vec![0.0, 10.0], true));
         assert_eq!(drawn("sync=500us,2ms"), (vec![0.5, 2.0], true));
+        assert_eq!(drawn("topology.rate=500kbit,2mbit"), (vec![0.5, 2.0], true));
         assert_eq!(drawn("roles.keys=1,2,1000"), (vec![1.0, 2.0, 1000.0], true));
         assert_eq!(drawn("roles.directory=central,chord"), (vec![0.0, 1.0], false));
     }
 
     #[test]
     fn missing_median_leaves_a_gap_in_the_line() {
-        let at = |x, median| (x, Quartiles { unit: Unit::Time, low: 1, median, high: UNREACHED });
+        let at = |x, median| {
+            (x, Quartiles { unit: Unit::Time, low: 1, median, high: UNREACHED, spread: Spread::Quartiles })
+        };
         let line =
             line("a".to_owned(), &[at(0.0, 5), at(1.0, UNREACHED), at(2.0, 6), at(3.0, 7)], true, 1.0, 9.0);
         assert_eq!(

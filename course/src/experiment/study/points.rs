@@ -1,7 +1,7 @@
 //! Summarizes the runs of each parameter combination as medians and quartiles.
 
 use super::table::{FINISHED, HELD, Index, Row, units};
-use super::{Study, notes, omitted, overload, style};
+use super::{Study, confidence, notes, omitted, overload, style};
 use anyhow::{Context, Result, ensure};
 use course_run::measures::{self, Measured, Results, UNREACHED, rank};
 use course_run::{show, sweep};
@@ -44,6 +44,17 @@ pub struct Point<'a> {
     units: Vec<(&'a str, Unit)>,
     /// The entry of `measure.expected` for one of the swept values, in the unit of the experiment's main measure.
     expected: Option<Measured>,
+    /// Whether `--confidence` is given.
+    has_confidence: bool,
+}
+
+/// The range that tables and plots show around a median.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Spread {
+    /// The interquartile range of the runs.
+    Quartiles,
+    /// The ends of the median's 95% confidence interval, or `None` if too few runs have the measure.
+    Confidence(Option<[u64; 2]>),
 }
 
 /// The quartiles of one measure over several runs.
@@ -57,10 +68,20 @@ pub struct Quartiles {
     pub median: u64,
     /// The 75th percentile.
     pub high: u64,
+    /// What to show around the median.
+    pub spread: Spread,
 }
 
 impl Quartiles {
-    /// Formats the median and interquartile range as `8ms (7ms..9ms)`. The range is omitted if it is empty.
+    /// Returns the ends of the [`Spread`].
+    pub fn range(&self) -> Option<[u64; 2]> {
+        match self.spread {
+            Spread::Quartiles => Some([self.low, self.high]),
+            Spread::Confidence(interval) => interval,
+        }
+    }
+
+    /// Formats the median and its range as `8ms (7ms..9ms)`. An empty interquartile range is omitted.
     pub fn show(&self) -> String {
         let number = |number| match number {
             UNREACHED if self.unit == Unit::Decimal => "undefined".to_owned(),
@@ -69,10 +90,13 @@ impl Quartiles {
             number if self.unit == Unit::Decimal => self.unit.show(rounded_decimal(number)),
             number => self.unit.show(number),
         };
-        if number(self.low) == number(self.high) && (self.low == self.high || self.unit == Unit::Decimal) {
-            return number(self.median);
+        let median = number(self.median);
+        let Some([low, high]) = self.range() else { return format!("{median} (too few values)") };
+        let is_empty = number(low) == number(high) && (low == high || self.unit == Unit::Decimal);
+        if is_empty && (self.spread == Spread::Quartiles || low == UNREACHED) {
+            return median;
         }
-        format!("{} ({}..{})", number(self.median), number(self.low), number(self.high))
+        format!("{median} ({}..{})", number(low), number(high))
     }
 
     /// Returns the quartiles as JSON, in microseconds, as counts or as decimal numbers.
@@ -87,7 +111,12 @@ impl Quartiles {
             Unit::Decimal => "decimal",
             _ => "count",
         };
-        json!({"unit": unit, "median": number(self.median), "low": number(self.low), "high": number(self.high)})
+        let mut entry = json!({"unit": unit, "median": number(self.median), "low": number(self.low), "high": number(self.high)});
+        if let Spread::Confidence(interval) = self.spread {
+            entry["confidence"] =
+                json!(interval.map(|[low, high]| json!({"low": number(low), "high": number(high)})));
+        }
+        entry
     }
 }
 
@@ -121,7 +150,13 @@ impl Point<'_> {
         if let Some(Measured { unit, number, .. }) = self.expected
             && measure == EXPECTED
         {
-            return Some(Quartiles { unit, low: number, median: number, high: number });
+            return Some(Quartiles {
+                unit,
+                low: number,
+                median: number,
+                high: number,
+                spread: Spread::Quartiles,
+            });
         }
         let &(_, unit) = self.units.iter().find(|(name, _)| *name == measure)?;
         let mut numbers: Vec<u64> =
@@ -132,8 +167,14 @@ impl Point<'_> {
         if unit == Unit::Decimal && numbers.contains(&UNREACHED) {
             numbers.fill(UNREACHED);
         }
+        numbers.sort_unstable();
+        let spread = if self.has_confidence {
+            Spread::Confidence(confidence::interval(&numbers))
+        } else {
+            Spread::Quartiles
+        };
         let [low, median, high] = [25, 50, 75].map(|percent| rank(&mut numbers, percent));
-        Some(Quartiles { unit, low, median, high })
+        Some(Quartiles { unit, low, median, high, spread })
     }
 
     /// Formats the quartiles of `measure` for a table.
@@ -236,7 +277,13 @@ impl<'a> Points<'a> {
         for combination in &study.combinations {
             let positions = study.seeds().filter_map(|seed| index.position(&combination.parameters, seed));
             let own_rows = positions.map(|position| &rows[position]).collect();
-            all.push(Point { swept: &combination.swept, rows: own_rows, units: Vec::new(), expected: None });
+            all.push(Point {
+                swept: &combination.swept,
+                rows: own_rows,
+                units: Vec::new(),
+                expected: None,
+                has_confidence: study.args.study.confidence,
+            });
         }
 
         let units = units(all.iter().flat_map(|point| point.rows.iter().copied()));
@@ -379,7 +426,11 @@ impl<'a> Points<'a> {
             show::out(&format!("{report}\n"));
             eprint!("{bounds_report}");
         } else {
-            let spread = if *runs == 1 { "" } else { ": medians with interquartile ranges" };
+            let spread = if *runs == 1 {
+                String::new()
+            } else {
+                format!(": medians with {}", self.study.spread_name())
+            };
             let table = self.format_tables(&shown);
             show::out(&format!(
                 "\n{}, seeds from {seed}{}{spread}\n\n{table}\n{bounds_report}",
@@ -492,8 +543,13 @@ mod tests {
     #[test]
     fn unfinished_run_counts_as_slowest() {
         let medians = |rows: &[Row]| {
-            let point =
-                Point { swept: &[], rows: rows.iter().collect(), units: units(rows.iter()), expected: None };
+            let point = Point {
+                swept: &[],
+                rows: rows.iter().collect(),
+                units: units(rows.iter()),
+                expected: None,
+                has_confidence: false,
+            };
             point.medians().into_iter().map(|measured| measured.number).collect::<Vec<_>>()
         };
         let unfinished = "undecided within its bound";

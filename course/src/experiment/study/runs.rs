@@ -6,7 +6,7 @@ use super::progress::Progress;
 use super::saved::Missing;
 use super::table::{FINISHED, Row, UNKNOWN};
 use super::versions::Binary;
-use super::{Performed, Study, cdf, line_protocol, notes, overload, style, table, timeline};
+use super::{Performed, Study, cdf, log_files, notes, overload, style, table, timeline};
 use anyhow::Result;
 use course_run::program::{Ended, Run};
 use course_run::run;
@@ -31,8 +31,8 @@ impl Study<'_> {
         mut file: table::CsvWriter<'_>,
         performed: &mut Performed,
     ) -> Result<Option<u8>> {
-        let missing = match &mut performed.points_file {
-            Some(file) => self.missing_points(rows, file)?,
+        let missing = match &mut performed.log_files {
+            Some(files) => self.missing_logs(rows, files)?,
             None => self.missing_runs(rows, |_| true),
         };
         let total = self.runs as usize * self.combinations.len();
@@ -110,7 +110,7 @@ impl Study<'_> {
             kubernetes: &self.kubernetes,
             trace: trace.as_deref(),
             time_series: self.is_drawn(seed) || may_be_drawn,
-            operations: performed.points_file.as_ref().map(|file| file.log.as_path()),
+            operations: performed.log_files.as_ref().map(|files| files.log.as_path()),
             is_in_study: true,
             quiet: true,
         };
@@ -134,9 +134,9 @@ impl Study<'_> {
 
         let outcome = outcome::parse(&line)?;
         let mut references = Vec::from_iter(self.binary.as_ref().map(Binary::cell).transpose()?);
-        if let Some(file) = &mut performed.points_file {
-            let run = file.add(self.subject.name(), &outcome, &combination.swept)?;
-            references.push((line_protocol::COLUMN.to_owned(), run));
+        if let Some(files) = &mut performed.log_files {
+            let tag = files.add(self.subject.name(), &outcome, &combination.swept)?;
+            references.push((log_files::TAG_COLUMN.to_owned(), tag));
         }
         if let Some(scripts) = scripts {
             let directory = outcome.outcome["logs"].as_str().unwrap_or_default();

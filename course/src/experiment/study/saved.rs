@@ -1,10 +1,10 @@
 //! Resumes a study: checks the rows that its CSV file already has, and finds the runs that it lacks.
 
 use super::combinations::Combination;
-use super::line_protocol::PointsFile;
+use super::log_files::{Labels, LogFiles, Runs, TAG_COLUMN};
 use super::options::changes_shape;
 use super::table::{Index, Row};
-use super::{Study, cdf, line_protocol, versions};
+use super::{Study, cdf, versions};
 use crate::spreadsheet;
 use anyhow::{Result, bail};
 use course_run::sweep::{self, Sweep, WORLD};
@@ -116,28 +116,40 @@ impl Study<'_> {
         missing
     }
 
-    /// Like [`Self::missing_runs`], but also returns the runs whose points `file` lacks. The file keeps the points of
+    /// Like [`Self::missing_runs`], but also returns the runs that one of `files` lacks. The files keep the lines of
     /// the rows that will not be replaced.
-    pub(super) fn missing_points(&self, rows: &[Row], file: &mut PointsFile) -> Result<Vec<Missing<'_>>> {
-        let stored = file.runs()?;
-        let run_of = |row: &Row| sweep::value(&row.others, line_protocol::COLUMN).to_owned();
-        let has_points = |row: &Row| !has_operations(row) || stored.contains(&run_of(row));
-        let missing = self.missing_runs(rows, has_points);
-        let repeated = missing.len() - self.missing_runs(rows, |_| true).len();
-        if repeated > 0 {
-            warn(format_args!(
-                "warning: repeating {repeated} of the saved runs and replacing their rows, because {} lacks their points",
-                self.workspace.shown(file.path)
-            ));
+    pub(super) fn missing_logs(&self, rows: &[Row], files: &mut LogFiles) -> Result<Vec<Missing<'_>>> {
+        let tag_of = |row: &Row| sweep::value(&row.others, TAG_COLUMN).to_owned();
+        let mut stored: Vec<BTreeSet<String>> = Vec::new();
+        let mut missing = self.missing_runs(rows, |_| true);
+        for file in &files.all {
+            stored.push(file.tags()?);
+            let is_stored =
+                |row: &Row| !has_operations(row) || stored.iter().all(|tags| tags.contains(&tag_of(row)));
+            let missing_before = missing.len();
+            missing = self.missing_runs(rows, is_stored);
+            if missing.len() > missing_before {
+                warn(format_args!(
+                    "warning: repeating {} of the saved runs and replacing their rows, because {} lacks their {}",
+                    missing.len() - missing_before,
+                    self.workspace.shown(file.path),
+                    file.contents()
+                ));
+            }
         }
 
         let replaced: BTreeSet<usize> = missing.iter().filter_map(|run| run.saved).collect();
-        let mut kept = line_protocol::Runs::new();
+        let mut kept = Runs::new();
         for (_, row) in rows.iter().enumerate().filter(|(position, _)| !replaced.contains(position)) {
-            let swept = self.sweeps.iter().map(|sweep| (sweep.key.clone(), self.swept_value(row, sweep)));
-            kept.insert(run_of(row), swept.collect());
+            let swept =
+                self.sweeps.iter().map(|sweep| (sweep.key.clone(), self.swept_value(row, sweep))).collect();
+            kept.insert(
+                tag_of(row),
+                Labels { world: row.parameter(WORLD).to_owned(), seed: row.seed, swept },
+            );
         }
-        file.keep(kept);
+        kept.remove("");
+        files.keep(kept);
         Ok(missing)
     }
 

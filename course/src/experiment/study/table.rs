@@ -2,7 +2,7 @@
 //!
 //! The file is updated as runs finish, so that an interrupted study can resume from it.
 
-use super::{line_protocol, notes, overload};
+use super::{log_files, notes, overload};
 use crate::spreadsheet;
 use anyhow::{Context, Result, bail};
 use course_run::measures::{self, Measured};
@@ -119,7 +119,7 @@ impl Row {
 fn is_result_column(column: &str) -> bool {
     [DECIMAL, " messages", measures::OMITTED].iter().any(|suffix| column.ends_with(suffix))
         || notes::is_column(column)
-        || column == line_protocol::COLUMN
+        || column == log_files::TAG_COLUMN
 }
 
 /// Returns the heading of the column of the measure `name`.

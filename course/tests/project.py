@@ -37,10 +37,11 @@ def blocks(language: str) -> list[str]:
 
 
 def assert_shown(lines: list[str], printed: str) -> None:
-    """Checks that a command has printed each of the page's `lines`, apart from the width of its columns."""
-    printed_lines = [line.split() for line in printed.splitlines()]
+    """Checks that a command has printed each of the page's `lines`. It may have wider columns, and that of `failed`."""
+    printed_lines = [" ".join(line.split()) for line in printed.splitlines()]
     for line in lines:
-        assert line.split() in printed_lines, f"{PAGE} shows `{line}`, but the command prints:\n{printed}"
+        start = " ".join(line.split())
+        assert any(other.startswith(start) for other in printed_lines), f"{PAGE} shows `{line}`, but the command prints:\n{printed}"
 
 
 def follow_in_simulation(studies: list[tuple[list[str], list[str]]]) -> None:

@@ -99,11 +99,11 @@ fn overlapping_cuts_count_from_the_first() {
 fn earlier_cut_of_a_follower_does_not_start_the_failover() {
     // The follower's cut ends after the leader has given up, and before it has a successor.
     let times = run_with_cuts(
-        "{ link = 'h4-s3', at = '1900ms', duration = '1950ms' }, { link = 'h2-s2', at = '2s' }",
+        "{ link = 'h4-s3', at = '1900ms', duration = '1500ms' }, { link = 'h2-s2', at = '2s' }",
     );
 
     assert!(
-        times.leaders[0].until_us < Some(3_850_000) && times.leaders[1].from_us > 3_850_000,
+        times.leaders[0].until_us < Some(3_400_000) && times.leaders[1].from_us > 3_400_000,
         "{:?}",
         times.leaders
     );

@@ -3,9 +3,7 @@
 use pubsub::Roles;
 use serde_json::{Value, json};
 use simnet::lab::conformance;
-use simnet::lab::hand_calculation::{
-    FIVE_MS, Logged, assert_latencies, assert_outage, simulate, under_faults,
-};
+use simnet::lab::hand_calculation::{FIVE_MS, Logged, assert_outage, simulate, under_faults};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
@@ -79,10 +77,9 @@ fn measured_sample_takes_one_message_directly_and_two_through_a_broker() {
     let roles = "[roles]\nsubscribers = 3\nsamples = 10\ncontract = 'none'\nbegins = '2s'";
     for (way, ms) in [("direct", 5), ("broker", 10)] {
         let report = simulate(env!("CARGO_BIN_EXE_pubsub"), &format!("{roles}\nway = '{way}'{FIVE_MS}"));
-        assert_latencies(
-            &report,
-            &[&format!("Published to Heard: 60 samples, median {ms}ms, longest {ms}ms")],
-        );
+        let latency = report.times.latencies["Published to Heard"];
+        assert_eq!([latency.count, latency.p50_us, latency.longest_us], [60, 1_000 * ms, 1_000 * ms]);
+        assert!(!report.times.latencies.contains_key("Retained to Heard"));
         for key in ["p50_us", "p90_us", "p99_us", "max_us"] {
             assert_eq!(report.outcome[key], 1_000 * ms, "{key}");
         }

@@ -50,18 +50,22 @@ impl Files {
         course(line, &flags).expect(0, &[]).stderr.clone()
     }
 
-    /// Asserts that `operations.csv` has the operations of exactly the runs in `runs.csv`, of which each has one.
-    fn assert_one_operation_per_run(&self) {
-        let mut of_runs = self.column("run tag").unwrap();
-        let mut of_operations = self.column_of("operations.csv", "run tag").unwrap();
-        of_runs.sort();
-        of_operations.sort();
-        assert_eq!(of_operations, of_runs);
+    /// Asserts that `operations.csv` has the requests of exactly the runs in `runs.csv`, with the same cells under `heading`.
+    fn assert_same_runs(&self, heading: &str) {
+        let labels = |file| -> Vec<(String, String)> {
+            let [tags, cells] = ["run tag", heading].map(|heading| self.column_of(file, heading).unwrap());
+            tags.into_iter().zip(cells).collect()
+        };
+        let mut expected = vec![labels("runs.csv"); REQUESTS].concat();
+        let mut actual = labels("operations.csv");
+        expected.sort();
+        actual.sort();
+        assert_eq!(actual, expected);
     }
 }
 
-/// A study of lab 07 in which each run has one request.
-const ONE_REQUEST: &str = "run 07 --sweep roles.proposers=1 --sweep roles.clients=1";
+/// The number of requests in a run of lab 07.
+const REQUESTS: usize = 2;
 
 #[test]
 fn confidence_interval_has_the_second_and_ninth_of_ten_runs() {
@@ -100,8 +104,8 @@ fn comparison_shows_confidence_intervals() {
 
 #[test]
 fn confidence_needs_six_runs() {
-    course("run 07 --confidence --runs 5", &[]).expect(2, &["at least 6 runs", "got 5", "--runs 6"]);
-    course("run 07 --confidence", &[]).expect(2, &["got 1"]);
+    course("run 07 --confidence --runs 5", &[]).expect_usage_error(&["at least 6 runs", "got 5", "--runs 6"]);
+    course("run 07 --confidence", &[]).expect_usage_error(&["got 1"]);
 }
 
 #[test]
@@ -110,43 +114,46 @@ fn swept_keys_of_operations_are_numbers_in_fixed_units() {
     let sweeps =
         "--sweep topology.delay=500us,2ms --sweep topology.loss=0%,0.5% --sweep topology.rate=500kbit,1gbit";
 
-    files.study(&format!("{ONE_REQUEST} {sweeps} --sweep transport=tcp,datagram --runs 2"));
+    files.study(&format!("run 07 {sweeps} --sweep transport=tcp,datagram --runs 2"));
 
     assert_eq!(files.of_operations("topology.delay [us]"), ["2000", "500"]);
     assert_eq!(files.of_operations("topology.loss [%]"), ["0", "0.5"]);
     assert_eq!(files.of_operations("topology.rate [bit/s]"), ["1000000000", "500000"]);
     assert_eq!(files.of_operations("transport"), ["datagram", "tcp"]);
     assert_eq!([files.of_operations("world"), files.of_operations("seed")], [vec!["sim"], vec!["7", "8"]]);
-    assert_eq!(files.column_of("operations.csv", "latency_us"), files.column("Asked to Answered [us]"));
-    files.assert_one_operation_per_run();
+    files.assert_same_runs("transport");
+    let latencies_us = files.column_of("operations.csv", "latency_us").unwrap();
+    for (of_run, median_us) in
+        latencies_us.chunks(REQUESTS).zip(files.column("Asked to Answered [us]").unwrap())
+    {
+        assert!(of_run.contains(&median_us), "{of_run:?} lacks {median_us}");
+    }
 }
 
 #[test]
 fn resumed_study_keeps_its_operations_under_new_headings() {
     let files = Files::new();
-    files.study(&format!("{ONE_REQUEST} --sweep network.delay=1ms,2ms"));
+    files.study("run 07 --sweep network.delay=1ms,2ms");
     let saved_tags = files.of_operations("run tag");
     // A study that is killed can leave half of a row.
     fs::write(files.path("operations.csv"), files.read("operations.csv") + "r1,sim,8,1").unwrap();
 
-    let printed =
-        files.study(&format!("{ONE_REQUEST} --sweep network.delay=1ms,1ms..3ms --sweep roles.acceptors=3,5"));
+    let printed = files.study("run 07 --sweep network.delay=1ms,1ms..3ms --sweep roles.acceptors=3,5");
 
     assert!(printed.contains("1 of 4 runs are already") && !printed.contains("repeating"), "{printed}");
     assert_eq!(files.of_operations("run tag")[..2], saved_tags);
     assert_eq!(files.of_operations("network.delay"), ["1ms", "1ms..3ms", "2ms"]);
-    assert_eq!(files.column_of("operations.csv", "roles.acceptors"), files.column("roles.acceptors"));
-    files.assert_one_operation_per_run();
+    files.assert_same_runs("roles.acceptors");
 }
 
 #[test]
 fn run_whose_operations_are_missing_is_repeated_for_both_files() {
     let files = Files::new();
-    let study = format!("{ONE_REQUEST} --runs 3 --points {}", files.path("points.lp"));
+    let study = format!("run 07 --runs 3 --points {}", files.path("points.lp"));
     files.study(&study);
     let operations = files.read("operations.csv");
-    let (without_last_run, _) = operations.trim_end().rsplit_once('\n').unwrap();
-    fs::write(files.path("operations.csv"), without_last_run).unwrap();
+    let lines: Vec<&str> = operations.split_inclusive('\n').collect();
+    fs::write(files.path("operations.csv"), lines[..lines.len() - REQUESTS].concat()).unwrap();
 
     let printed = files.study(&study);
 
@@ -154,9 +161,9 @@ fn run_whose_operations_are_missing_is_repeated_for_both_files() {
         printed.contains("repeating 1 of the saved runs") && printed.contains("lacks their operations"),
         "{printed}"
     );
-    files.assert_one_operation_per_run();
+    files.assert_same_runs("seed");
     let points = files.read("points.lp");
-    assert_eq!(points.lines().count(), 3);
+    assert_eq!(points.lines().count(), 3 * REQUESTS);
     assert!(files.of_operations("run tag").iter().all(|tag| points.contains(tag)), "{points}");
 }
 
@@ -165,7 +172,7 @@ fn operations_cannot_replace_the_runs() {
     let path = Files::new().path("runs.csv");
 
     course("run 07 --runs 2", &["--csv", &path, "--operations", &path])
-        .expect(2, &["--operations and another flag"]);
+        .expect_usage_error(&["--operations and another flag"]);
 }
 
 #[test]
@@ -174,7 +181,7 @@ fn part_of_a_study_accepts_the_pins_of_the_whole() {
     let experiment =
         files.experiment("roles.way = 'direct'\ntopology.hosts = 6\nplacement.hosts.h6 = ['b1']");
     let part = format!("run 12 --experiment {experiment} --sweep roles.way=direct");
-    course(&part, &[]).expect(2, &["got `b1`"]);
+    course(&part, &[]).expect_usage_error(&["got `b1`"]);
 
     files.study(&format!("{part},broker"));
 
@@ -186,13 +193,15 @@ fn refusals_name_the_key_that_works() {
     let files = Files::new();
     let aimed_cut =
         files.experiment("roles.contenders = 3\ntopology.cuts = [{ link = 'leader-s1', at = '1s' }]");
-    course("run 06 --experiment", &[&aimed_cut]).expect(2, &["fault = \"isolate\" and node = \"leader\""]);
+    course("run 06 --experiment", &[&aimed_cut])
+        .expect_usage_error(&["fault = \"isolate\" and node = \"leader\""]);
 
     let without_election = files.experiment("faults = [{ fault = 'crash', node = 'leader', at = '1s' }]");
-    course("run 06 --experiment", &[&without_election]).expect(2, &["does not report a leader"]);
+    course("run 06 --experiment", &[&without_election]).expect_usage_error(&["does not report a leader"]);
 
     let transports = "run 07 --sweep transport=tcp,datagram";
-    course(transports, &["--sweep", "network.loss=0%,10%"]).expect(2, &["--topo single", "topology.loss"]);
+    course(transports, &["--sweep", "network.loss=0%,10%"])
+        .expect_usage_error(&["--topo single", "topology.loss"]);
     let advised = report(transports, &["--topo", "single", "--sweep", "topology.loss=0%,10%"]);
     assert_eq!(advised["points"].as_array().map(Vec::len), Some(4));
     assert_eq!(advised["held"], Value::Bool(true));

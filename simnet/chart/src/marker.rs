@@ -6,10 +6,10 @@ use plotters::prelude::*;
 /// The corners of the shapes of the second and later series, in tenths of the radius. The first has a circle.
 const SHAPES: [&[(i32, i32)]; PALETTE.len() - 1] = [
     &[(-9, -9), (9, -9), (9, 9), (-9, 9)],
-    &[(0, -14), (13, 8), (-13, 8)],
+    &[(0, -13), (13, 8), (-13, 8)],
     &[(0, -13), (13, 0), (0, 13), (-13, 0)],
-    &[(0, 14), (-13, -8), (13, -8)],
-    &[(0, -15), (4, -4), (15, 0), (4, 4), (0, 15), (-4, 4), (-15, 0), (-4, -4)],
+    &[(0, 13), (-13, -8), (13, -8)],
+    &[(0, -13), (4, -4), (13, 0), (4, 4), (0, 13), (-4, 4), (-13, 0), (-4, -4)],
 ];
 /// The size of the hole of a hollow marker, as a percentage of the marker's.
 const HOLE_PERCENT: i32 = 68;

@@ -21,7 +21,7 @@ jobs:
       matrix:
         slice: [style, readme, lints, teaching, worlds]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: Install Rust
         run: |
           rustup toolchain install 1.100.1 --profile minimal --component clippy,rustfmt

@@ -27,7 +27,7 @@ jobs:
           ${{ fromJSON(inputs.names && format('[{0}]', toJSON(inputs.names)) ||
           '["releases", "machines", "programs", "starters", "grading", "mutation", "campaigns", "figures", "third-party", "real-worlds"]') }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # Some suites build earlier releases.
           fetch-depth: 0
@@ -53,7 +53,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: Install Rust
         run: |
           rustup toolchain install stable --profile minimal --component rustfmt
@@ -77,7 +77,7 @@ jobs:
       run:
         shell: zsh -e -o pipefail {0}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: Install Rust
         run: |
           rustup toolchain install 1.100.1 --profile minimal --component rustfmt

@@ -2,13 +2,9 @@
 //!
 //! Each one has the signature and the safety requirements of the function that it replaces, which its manual page
 //! states. The safety comments call these requirements "the contract".
-//!
-//! `syscall` cannot know how many arguments it has, so it declares all six as ordinary ones. On the supported
-//! platforms, they are passed in the same way as variadic ones. An argument that the caller has omitted has an
-//! arbitrary value, which is only passed on.
 
 use crate::{Handler, set_handler};
-use libc::{c_char, c_int};
+use libc::c_int;
 use std::ffi::{CStr, c_void};
 use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
 
@@ -61,7 +57,7 @@ fn find_real(cache: &AtomicPtr<c_void>, name: &str) -> *mut c_void {
         let name = CStr::from_bytes_with_nul(name.as_bytes()).expect("`call_real!` appends a NUL byte");
         address = match required_version(name) {
             // SAFETY: `name` and `version` are C strings.
-            Some(version) => unsafe { dlvsym(libc::RTLD_NEXT, name.as_ptr(), version.as_ptr()) },
+            Some(version) => unsafe { libc::dlvsym(libc::RTLD_NEXT, name.as_ptr(), version.as_ptr()) },
             // SAFETY: `name` is a C string.
             None => unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr()) },
         };
@@ -81,11 +77,6 @@ fn required_version(name: &CStr) -> Option<&'static CStr> {
         b"posix_spawnp" => Some(c"GLIBC_2.15"),
         _ => None,
     }
-}
-
-// SAFETY: This is the signature in `dlfcn.h`. Older releases of the `libc` crate do not declare the function.
-unsafe extern "C" {
-    fn dlvsym(handle: *mut c_void, name: *const c_char, version: *const c_char) -> *mut c_void;
 }
 
 /// The return type of a C function.

@@ -9,19 +9,18 @@ use std::time::Duration;
 type Arguments = [*mut c_void; 6];
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn syscall(
-    number: c_long,
-    a: *mut c_void,
-    b: *mut c_void,
-    c: *mut c_void,
-    d: *mut c_void,
-    e: *mut c_void,
-    f: *mut c_void,
-) -> c_long {
-    let arguments = [a, b, c, d, e, f];
-    // SAFETY: The first two arguments of this system call are a buffer and its length.
-    if number == libc::SYS_getrandom && unsafe { entropy::fill(a, b.addr()) } {
-        return b.addr() as c_long;
+unsafe extern "C" fn syscall(number: c_long, mut rest: ...) -> c_long {
+    // SAFETY: Like the C library's function, this one reads all six arguments, because it cannot know their number. On
+    // the supported platforms, each is a word in a register or on the stack. One that the caller has omitted has an
+    // arbitrary value, which is only passed on.
+    let arguments: Arguments = std::array::from_fn(|_| unsafe { rest.next_arg() });
+
+    if number == libc::SYS_getrandom {
+        let [buffer, length, ..] = arguments;
+        // SAFETY: The first two arguments of this system call are a buffer and its length.
+        if unsafe { entropy::fill(buffer, length.addr()) } {
+            return length.addr() as c_long;
+        }
     }
     // SAFETY: The arguments are the caller's.
     unsafe { if number == libc::SYS_futex { futex(arguments) } else { real_syscall(number, arguments) } }

@@ -163,7 +163,7 @@ fn partition_replaces_the_previous_one_and_also_stops_repeated_messages() {
 }
 
 #[test]
-fn scenario_is_written_in_the_lowest_version_that_has_its_steps() {
+fn scenario_of_any_version_is_written_in_the_latest() {
     for (version, steps) in [
         ("", "restart a\n"),
         ("version 2\n", "duplicate a→b Plain\n"),
@@ -171,8 +171,9 @@ fn scenario_is_written_in_the_lowest_version_that_has_its_steps() {
         ("version 4\n", "clock a -5 us 100 ppm\ndisk a full\ndisk a free\n"),
         ("version 4\n", "deliver a→b @2 Plain\n"),
     ] {
-        let text = format!("{version}seed 0\n{NODES}\n{steps}");
-        assert_eq!(Scenario::read(&text).unwrap().to_string(), text);
+        let body = format!("seed 0\n{NODES}\n{steps}");
+        let scenario = Scenario::read(&format!("{version}{body}")).unwrap();
+        assert_eq!(scenario.to_string(), format!("version 4\n{body}"));
     }
 }
 
@@ -286,6 +287,7 @@ fn syntax_errors_report_their_line() {
 #[test]
 fn scenarios_round_trip_through_text() {
     let text = "\
+version 4
 lab 07-paxos
 test part_c
 seed 9
@@ -359,7 +361,7 @@ fn a_failing_campaign_writes_a_minimal_scenario_with_the_same_violation() {
     let scenario = Scenario::read(&written).unwrap();
     assert_eq!(
         scenario.to_string(),
-        written.split_once("\nlab ").map(|(_, rest)| format!("lab {rest}")).unwrap()
+        written.split_once("\nversion ").map(|(_, rest)| format!("version {rest}")).unwrap()
     );
     assert_eq!(scenario.len(), 3, "{written}");
     assert!(written.contains("without b"), "{written}");

@@ -37,8 +37,7 @@
 //! - `clock a1 -500 us 100 ppm` gives a node's clock an offset and a drift.
 //! - `disk a1 full` fills a node's disk, until `disk a1 free`.
 //! - `deliver a→b @2 Ack` selects the second newest of the matching messages. The default is the oldest.
-//! - `version 4` is the version of the format. Version 3 lacks `skip`, `clock`, `disk` and `@`. Version 2 also lacks
-//!   `partition` and `heal`. Version 1, the default, also lacks `duplicate`, `protocol`, `roles`, `campaign` and `goal`.
+//! - `version 4` is the version of the format. Files of earlier versions, and without this line, are read too.
 //!
 //! To use a scenario as a test, write `Scenario::read(include_str!("overtaken.txt")).unwrap().run(&cluster,
 //! monitor).must_hold();`. A failing campaign saves the shortest scenario that it finds.

@@ -1,6 +1,6 @@
 //! Formats a scenario as text that the parser can read back.
 
-use super::read::STEP_US;
+use super::read::{STEP_US, VERSION};
 use super::step::{Action, Step, Verb};
 use super::{Scenario, Syncs};
 use std::fmt;
@@ -20,24 +20,16 @@ impl Scenario {
             writeln!(f, "# {line}")?;
         }
 
-        let version_2 = [
+        writeln!(f, "version {VERSION}")?;
+        let optional_lines = [
+            ("lab", &self.lab),
+            ("test", &self.test),
             ("campaign", &self.campaign.map(|number| number.to_string())),
             ("protocol", &self.protocol),
             ("roles", &self.roles.as_ref().map(ToString::to_string)),
             ("goal", &self.goal),
         ];
-        // Write the lowest version that has every line, so that older programs can read as many files as possible.
-        let mut version = self.script.steps.iter().map(first_version_with).max().unwrap_or(1);
-        if version_2.iter().any(|(_, value)| value.is_some()) {
-            version = version.max(2);
-        }
-        if !self.script.skipped.is_empty() {
-            version = version.max(4);
-        }
-        if version > 1 {
-            writeln!(f, "version {version}")?;
-        }
-        for (word, value) in [("lab", &self.lab), ("test", &self.test)].into_iter().chain(version_2) {
+        for (word, value) in optional_lines {
             if let Some(value) = value {
                 writeln!(f, "{word} {value}")?;
             }
@@ -80,17 +72,6 @@ impl Scenario {
             write_wait(f, us)?;
         }
         Ok(())
-    }
-}
-
-/// Returns the version of the format that introduced the kind of `step`.
-fn first_version_with(step: &Step) -> u32 {
-    match &step.action {
-        Action::Clock { .. } | Action::Disk { .. } => 4,
-        Action::Message { words, .. } if words.starts_with('@') => 4,
-        Action::Partition { .. } | Action::Heal => 3,
-        Action::Message { verb: Verb::Duplicate, .. } => 2,
-        _ => 1,
     }
 }
 

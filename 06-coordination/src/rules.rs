@@ -499,7 +499,7 @@ mod tests {
 
         // Restoring a snapshot needs no task, and accepts a wrong count.
         let fields: (Zxid, _, BTreeMap<SessionId, Session>) = (0, znodes, BTreeMap::new());
-        Tree::restore(&postcard::to_allocvec(&fields).expect("a tree is serializable")).expect("it is a tree")
+        Tree::restore(&postcard::to_vec(&fields).expect("a tree is serializable")).expect("it is a tree")
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub struct Transaction {
 impl Transaction {
     /// Returns the size of the transaction in the log, in bytes.
     pub fn size(&self) -> usize {
-        postcard::experimental::serialized_size(self).expect("a transaction is always serializable")
+        postcard::serialized_size(self).expect("a transaction is always serializable")
     }
 }
 
@@ -115,11 +115,11 @@ impl StateMachine for Tree {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("a tree is always serializable")
+        postcard::to_vec(self).expect("a tree is always serializable")
     }
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        let mut tree: Tree = postcard::from_bytes(snapshot)
+        let mut tree: Tree = simnet::encoding::from_bytes(snapshot)
             .map_err(|error| format!("invalid snapshot of a data tree: {error}"))?;
         tree.add_system_znodes();
         Ok(tree)

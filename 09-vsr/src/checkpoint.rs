@@ -28,7 +28,7 @@ pub struct Checkpoint<S: StateMachine> {
 impl<S: StateMachine> Checkpoint<S> {
     /// Returns the serialized size in bytes.
     fn size(&self) -> usize {
-        postcard::experimental::serialized_size(self).expect("a checkpoint can always be serialized")
+        postcard::serialized_size(self).expect("a checkpoint can always be serialized")
     }
 }
 

@@ -144,7 +144,7 @@ impl<S: StateMachine> ClientTable<S> {
     /// Returns the serialized size of the result that is cached for `client`, or 0.
     fn size_of(&self, client: ClientId) -> usize {
         let Some((_, answer)) = self.answered.get(&client) else { return 0 };
-        postcard::experimental::serialized_size(answer).expect("an answer can always be serialized")
+        postcard::serialized_size(answer).expect("an answer can always be serialized")
     }
 
     /// Recomputes the total size of the results, which is not serialized with the table.

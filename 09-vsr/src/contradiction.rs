@@ -192,6 +192,6 @@ impl<S: StateMachine> Replica<S> {
 /// Returns the number and the result of each client's latest executed request. The table's fields are private to a
 /// student's file, so this reads them from its stored format, which begins with them.
 fn latest_requests<S: StateMachine>(table: &ClientTable<S>) -> BTreeMap<ClientId, (u64, Answer<S>)> {
-    let bytes = postcard::to_allocvec(table).expect("a client table is serializable");
+    let bytes = postcard::to_vec(table).expect("a client table is serializable");
     postcard::from_bytes(&bytes).expect("a client table begins with its results")
 }

@@ -28,7 +28,7 @@ pub struct Request<S: StateMachine> {
 impl<S: StateMachine> Request<S> {
     /// Returns the serialized size in bytes.
     pub fn size(&self) -> usize {
-        postcard::experimental::serialized_size(self).expect("a request can always be serialized")
+        postcard::serialized_size(self).expect("a request can always be serialized")
     }
 }
 

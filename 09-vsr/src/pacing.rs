@@ -10,7 +10,7 @@
 //!    heartbeats. The others extend their view change timeout until the sender's next message arrives.
 //! 3. **The size of a batch follows the throughput**, so that many small requests do not form a large message.
 //!
-//! An announcement is a [`Part`] that has a length but no bytes. Older releases ignore it.
+//! An announcement is a [`Part`] that has a length but no bytes.
 
 use crate::client_table::Known;
 use crate::message::{ClientId, Message, Request};
@@ -104,7 +104,7 @@ impl Pacing {
 }
 
 fn encoded_size(value: &impl Serialize) -> usize {
-    postcard::experimental::serialized_size(value).expect("a message can always be serialized")
+    postcard::serialized_size(value).expect("a message can always be serialized")
 }
 
 /// Returns the `Ping` with this `number`, which the receiver's `Pong` repeats.

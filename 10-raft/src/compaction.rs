@@ -45,7 +45,7 @@ impl<S: StateMachine> Member<S> {
 /// allocating a second large buffer takes several times as long as moving its contents.
 pub(crate) fn encode_in_place(header: &impl Serialize, mut bytes: Vec<u8>) -> Vec<u8> {
     // postcard encodes a byte string as its length, followed by the bytes.
-    let prefix = postcard::to_allocvec(&(header, bytes.len())).expect("a snapshot is serializable");
+    let prefix = postcard::to_vec(&(header, bytes.len())).expect("a snapshot is serializable");
     bytes.splice(..0, prefix);
     bytes
 }

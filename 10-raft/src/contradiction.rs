@@ -132,7 +132,7 @@ impl<S: StateMachine> Member<S> {
         if let Some(own) = self.log.get(index)
             && own.term == entry.term
             && own != entry
-            && postcard::to_allocvec(own) != postcard::to_allocvec(entry)
+            && postcard::to_vec(own) != postcard::to_vec(entry)
         {
             stop_contradicted(format_args!(
                 "it has an entry at (term {0}, index {index}), but the leader's log differs there, so term {0} had two leaders",
@@ -165,7 +165,7 @@ impl<S: StateMachine> Member<S> {
     }
 
     /// In a server, appends the first position of each term to `bytes`, the snapshot that ends at the commit index.
-    pub(crate) fn append_terms(&self, bytes: Vec<u8>) -> Vec<u8> {
+    pub(crate) fn append_terms(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         if !self.is_server() {
             return bytes;
         }
@@ -178,7 +178,8 @@ impl<S: StateMachine> Member<S> {
             }
         }
         let listed = &terms[terms.len().saturating_sub(MAX_LISTED_TERMS)..];
-        postcard::to_extend(listed, bytes).expect("positions are serializable")
+        postcard::to_extend(listed, &mut bytes).expect("positions are serializable");
+        bytes
     }
 
     fn stop_at(&self, at: Position) -> ! {

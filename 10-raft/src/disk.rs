@@ -173,7 +173,7 @@ pub(crate) fn seal<S: StateMachine>(config: &Config, service: &Sessions<S>) -> V
 
 /// Decodes the bytes of an [`Image`] into the configuration and the state machine with its sessions.
 pub(crate) fn open<S: StateMachine>(bytes: &[u8]) -> Result<(Config, Sessions<S>), String> {
-    let (config, service): (Config, &Bytes) = postcard::from_bytes(bytes)
+    let (config, service): (Config, &Bytes) = simnet::encoding::from_bytes(bytes)
         .map_err(|error| format!("invalid configuration in the snapshot: {error}"))?;
     Ok((config, Sessions::restore(service)?))
 }

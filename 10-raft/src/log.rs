@@ -30,7 +30,7 @@ pub struct Entry<S: StateMachine> {
 impl<S: StateMachine> Entry<S> {
     /// Returns the entry's encoded size, in bytes.
     pub fn size(&self) -> usize {
-        postcard::experimental::serialized_size(self).expect("an entry is serializable")
+        postcard::serialized_size(self).expect("an entry is serializable")
     }
 }
 

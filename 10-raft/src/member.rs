@@ -446,7 +446,7 @@ impl<S: StateMachine> Member<S> {
 
 /// Returns the encoded size of a command, in bytes.
 pub(crate) fn encoded_size<C: Serialize>(command: &C) -> usize {
-    postcard::experimental::serialized_size(command).expect("a command is serializable")
+    postcard::serialized_size(command).expect("a command is serializable")
 }
 
 /// Identifies a pending request, so that it can be answered later.

@@ -157,7 +157,7 @@ impl<S: StateMachine> Sessions<S> {
     /// # Errors
     /// Fails if the bytes are malformed.
     pub fn restore(bytes: &[u8]) -> Result<Self, String> {
-        let (open, service): (BTreeMap<u64, Session<S>>, &Bytes) = postcard::from_bytes(bytes)
+        let (open, service): (BTreeMap<u64, Session<S>>, &Bytes) = simnet::encoding::from_bytes(bytes)
             .map_err(|error| format!("invalid sessions in the snapshot: {error}"))?;
         let mut large_responses = BTreeMap::new();
         for (id, session) in &open {

@@ -289,11 +289,11 @@ impl StateMachine for Store {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("the store is serializable")
+        postcard::to_vec(self).expect("the store is serializable")
     }
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        postcard::from_bytes(snapshot)
+        simnet::encoding::from_bytes(snapshot)
             .map_err(|error| format!("invalid key-value store in the snapshot: {error}"))
     }
 }

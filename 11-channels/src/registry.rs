@@ -211,10 +211,11 @@ impl StateMachine for Registry {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("the registry is serializable")
+        postcard::to_vec(self).expect("the registry is serializable")
     }
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        postcard::from_bytes(snapshot).map_err(|error| format!("invalid registry in the snapshot: {error}"))
+        simnet::encoding::from_bytes(snapshot)
+            .map_err(|error| format!("invalid registry in the snapshot: {error}"))
     }
 }

@@ -31,7 +31,7 @@ fn part_a_message_is_text_in_traces_and_bytes_on_the_wire() {
     for body in [Body::from("a job"), Body::from(vec![0, 255])] {
         let json = serde_json::to_string(&body).unwrap();
         expect("a body survives a JSON round trip", &body, &serde_json::from_str(&json).unwrap());
-        let bytes = postcard::to_allocvec(&body).unwrap();
+        let bytes = postcard::to_vec(&body).unwrap();
         expect("a body survives a postcard round trip", &body, &postcard::from_bytes(&bytes).unwrap());
         expect_value(
             "a short body is encoded as one length byte and its contents",

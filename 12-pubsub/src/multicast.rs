@@ -49,7 +49,7 @@ impl Multicast {
 
     /// Sends a message to the group.
     pub fn publish(&mut self, message: &Message, ctx: &mut Ctx<'_>) {
-        let bytes = postcard::to_allocvec(message).expect("messages are plain data");
+        let bytes = postcard::to_vec(message).expect("messages are plain data");
         self.receive(ctx.me(), Packet::Publish(vec![vec![bytes.into()]]), ctx);
     }
 

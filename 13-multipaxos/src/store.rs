@@ -129,10 +129,11 @@ impl StateMachine for Store {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("a store is serializable")
+        postcard::to_vec(self).expect("a store is serializable")
     }
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        postcard::from_bytes(snapshot).map_err(|error| format!("invalid snapshot of a store: {error}"))
+        simnet::encoding::from_bytes(snapshot)
+            .map_err(|error| format!("invalid snapshot of a store: {error}"))
     }
 }

@@ -82,10 +82,11 @@ impl StateMachine for Machine {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("postcard can encode every field of a machine")
+        postcard::to_vec(self).expect("postcard can encode every field of a machine")
     }
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        postcard::from_bytes(snapshot).map_err(|error| format!("invalid snapshot of a group: {error}"))
+        simnet::encoding::from_bytes(snapshot)
+            .map_err(|error| format!("invalid snapshot of a group: {error}"))
     }
 }

@@ -554,8 +554,7 @@ fn part_e_metadata_does_not_grow_with_the_history() {
             let next_replica = &replicas[(origin + 1) % count];
             rule::expect(VISIBLE, Some(value), next_replica.read(key, &mut token));
 
-            for (name, bytes) in
-                [("update", postcard::to_stdvec(&update)), ("token", postcard::to_stdvec(&token))]
+            for (name, bytes) in [("update", postcard::to_vec(&update)), ("token", postcard::to_vec(&token))]
             {
                 let bytes = bytes.expect("postcard should be able to encode it").len();
                 let expected = format!(

@@ -217,7 +217,7 @@ impl Monitor<Node> for MessageSizes {
         } else {
             ("a message has at most one region", 6_000)
         };
-        let bytes = postcard::to_allocvec(message).expect("a message can be encoded").len();
+        let bytes = postcard::to_vec(message).expect("a message can be encoded").len();
         if bytes > limit {
             let got = format!(
                 "{} from {} to {} has {bytes} bytes",

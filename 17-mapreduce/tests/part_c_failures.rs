@@ -144,7 +144,7 @@ struct Heartbeats {
 }
 
 fn is_short(message: &impl serde::Serialize) -> bool {
-    postcard::to_allocvec(message).is_ok_and(|bytes| bytes.len() < 500)
+    postcard::to_vec(message).is_ok_and(|bytes| bytes.len() < 500)
 }
 
 #[derive(Clone, Default)]

@@ -26,7 +26,7 @@ fn sign(signer: u32, statement: Statement) -> Signed {
 fn assert_round_trip(message: &Message) {
     let text = serde_json::to_string(message).expect("the message should be serializable");
     assert_eq!(serde_json::from_str(&text).ok().as_ref(), Some(message), "{text}");
-    let bytes = postcard::to_stdvec(message).expect("the message should be serializable");
+    let bytes = postcard::to_vec(message).expect("the message should be serializable");
     assert_eq!(postcard::from_bytes(&bytes).as_ref(), Ok(message));
 }
 

@@ -83,8 +83,7 @@ impl Encoder {
             Codec::FlatBuffers => return self.writer.write(sample),
             Codec::Postcard => {
                 self.bytes.clear();
-                let bytes = std::mem::take(&mut self.bytes);
-                self.bytes = postcard::to_extend(&Borrowed::from(sample), bytes).expect("the write succeeds");
+                postcard::to_extend(&Borrowed::from(sample), &mut self.bytes).expect("the write succeeds");
             }
             Codec::Json => {
                 self.bytes.clear();

@@ -20,7 +20,7 @@
 //! |---|---|
 //! | test an async program | `program`, `tokio` (feature `async`) |
 //! | write a protocol | [`Process`], [`Message`], [`Context`], [`Storage`]; [`parts`] for large messages, [`admission`] for overload |
-//! | write a replicated service | [`StateMachine`] |
+//! | write a replicated service | [`StateMachine`], [`encoding`] |
 //! | define a cluster | [`Cluster`], [`NodeId`], [`Names`] |
 //! | state invariants | [`Monitor`], [`MonitorEvent`], [`Nodes`], [`Coverage`], [`Violation`] |
 //! | check what clients observe | [`history`], [`linearizability`], [`transactions`] |
@@ -140,8 +140,8 @@ pub use simnet_core::{
     Judgement, LogCell, LogRow, Message, Monitor, MonitorEvent, Names, NetworkConditions, NodeId, Nodes,
     Observe, Plan, Process, Random, RandomSource, Scenario, Sim, Solo, StateMachine, Storage, Storm, Swarm,
     Tally, Time, TraceHash, Trial, Violation, admission, adversary, buffer, campaign, delay, diagram,
-    experiment, fault, history, hub, linearizability, monitor, page, parts, random, report, rule, sim, solo,
-    storage, swarm, text, this_test, topology, trace, transactions,
+    encoding, experiment, fault, history, hub, linearizability, monitor, page, parts, random, report, rule,
+    sim, solo, storage, swarm, text, this_test, topology, trace, transactions,
 };
 #[doc(hidden)]
 pub use simnet_core::{WorldKind, determinism, explorer, nearest, scenario, shard, shrink};

@@ -287,8 +287,7 @@ mod as_zookeeper {
         let mut nodes = Tree::default().nodes().clone();
         nodes.put("/zookeeper/quota", None);
         nodes.get_mut("/zookeeper").expect("/zookeeper exists").children -= 1;
-        let old =
-            postcard::to_allocvec(&Old(0, nodes, Default::default())).expect("the snapshot is serializable");
+        let old = postcard::to_vec(&Old(0, nodes, Default::default())).expect("the snapshot is serializable");
         assert_eq!(Tree::restore(&old), Ok(Tree::default()));
     }
 

@@ -70,7 +70,7 @@ fn client_table_evicts_results_beyond_its_size_limit() {
     assert_eq!(table.look_up(ClientId(99), 1), Known::Answered(answer()));
     assert_eq!(table.look_up(ClientId(0), 1), Known::Answered(Answer::Forgotten), "100 MiB exceed the limit");
     assert_eq!(table.look_up(ClientId(0), 2), Known::New);
-    assert!(postcard::experimental::serialized_size(&table).expect("the table can be serialized") < 65 << 20);
+    assert!(postcard::serialized_size(&table).expect("the table can be serialized") < 65 << 20);
 }
 
 #[test]

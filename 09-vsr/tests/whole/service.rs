@@ -34,7 +34,7 @@ struct Uplinks {
 impl Hub<Message<Store>> for Uplinks {
     fn route(&mut self, envelope: &Envelope<'_, Message<Store>>, _: &mut Random, copies: &mut Copies) {
         let Envelope { from, at, message, .. } = *envelope;
-        let bytes = postcard::experimental::serialized_size(message).unwrap() as u64 + OVERHEAD_BYTES;
+        let bytes = postcard::serialized_size(message).unwrap() as u64 + OVERHEAD_BYTES;
         let busy_until = self.busy_until.entry(from).or_insert(at);
         *busy_until = at.max(*busy_until) + Duration::from_micros(self.rate.takes_us(bytes));
         copies.deliver_after(*busy_until - at + LATENCY);

@@ -24,7 +24,7 @@ const MAX_PROBED_FIELDS: usize = 8;
 /// "has 120 bytes, and the limit is 100".
 pub fn encode<T: Serialize>(value: &T, max_bytes: usize) -> Result<String, String> {
     // Unlike JSON, postcard measures a string without reading it.
-    if let Ok(bytes) = postcard::experimental::serialized_size(value)
+    if let Ok(bytes) = postcard::serialized_size(value)
         && bytes > max_bytes
     {
         return Err(format!("has {bytes} bytes, and the limit is {max_bytes}"));

@@ -17,7 +17,8 @@ pub const MAX_FRAME_BYTES: usize = 4 << 20;
 /// # Errors
 /// Fails if the content cannot be encoded or is too large. `bytes` is then unchanged.
 pub fn write(bytes: &mut Vec<u8>, number: u32, content: &impl Serialize) -> Result<(), String> {
-    let body = postcard::to_allocvec(content).map_err(|error| format!("cannot encode the frame: {error}"))?;
+    let body =
+        simnet::encoding::to_vec(content).map_err(|error| format!("cannot encode the frame: {error}"))?;
     let length = body.len() + 4;
     if length > MAX_FRAME_BYTES {
         return Err(format!("a request or reply must be at most {MAX_FRAME_BYTES} bytes, got {length}"));
@@ -41,7 +42,7 @@ pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<Option<(u32, T, usize)>
     }
     let Some(frame) = rest.get(..length) else { return Ok(None) };
     let (number, body) = frame.split_first_chunk::<4>().ok_or("the frame has no request number")?;
-    match postcard::take_from_bytes(body) {
+    match simnet::encoding::take_from_bytes(body) {
         Ok((content, [])) => Ok(Some((u32::from_le_bytes(*number), content, 4 + length))),
         Ok((_, more)) => Err(format!("the frame has {} trailing bytes", more.len())),
         Err(error) => Err(format!("cannot decode the frame: {error}")),

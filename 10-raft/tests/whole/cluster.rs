@@ -209,7 +209,7 @@ pub fn put(client: &mut Remote, key: u32) {
 
 /// Returns bytes that [`put`] adds to a journal: the encoded key and value.
 pub fn encoded_put(key: u32) -> Vec<u8> {
-    postcard::to_allocvec(&(format!("k{key}"), format!("v{key}"))).expect("strings can be encoded")
+    postcard::to_vec(&(format!("k{key}"), format!("v{key}"))).expect("strings can be encoded")
 }
 
 /// Returns the values that [`put`] has written.

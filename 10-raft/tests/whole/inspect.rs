@@ -177,7 +177,7 @@ fn damaged_snapshot_is_not_salvaged() {
     let base = Position { term: 1, index: 8 };
     let image = Image { last: base, bytes: b"the snapshot".to_vec() };
     let entries = vec![Entry::<Store> { term: 2, payload: Payload::Noop }];
-    let state = postcard::to_allocvec(&(base, raft::Config::of([NodeId(0)]), &image, entries)).unwrap();
+    let state = postcard::to_vec(&(base, raft::Config::of([NodeId(0)]), &image, entries)).unwrap();
     let (mut storage, _) = FileStorage::open(Folder::take(&directory).unwrap()).unwrap();
     storage.commit(vec![Write::Checkpoint { state }]).unwrap();
     drop(storage);

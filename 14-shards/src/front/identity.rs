@@ -95,7 +95,7 @@ impl StateMachine for Identified {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_stdvec(&(
+        postcard::to_vec(&(
             self.identity,
             &self.registered,
             &self.machine.0,
@@ -107,10 +107,10 @@ impl StateMachine for Identified {
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
         let ((identity, registered, machine), rest) =
-            postcard::take_from_bytes(snapshot).map_err(invalid_snapshot)?;
+            simnet::encoding::take_from_bytes(snapshot).map_err(invalid_snapshot)?;
         let withheld = match rest {
             [] => Withheld::default(),
-            [SNAPSHOT_VERSION, rest @ ..] => postcard::from_bytes(rest).map_err(invalid_snapshot)?,
+            [SNAPSHOT_VERSION, rest @ ..] => simnet::encoding::from_bytes(rest).map_err(invalid_snapshot)?,
             [version, ..] => {
                 return Err(format!(
                     "the snapshot has format version {version}, but this program reads up to {SNAPSHOT_VERSION}; next: upgrade this member"
@@ -121,7 +121,7 @@ impl StateMachine for Identified {
     }
 }
 
-fn invalid_snapshot(error: postcard::Error) -> String {
+fn invalid_snapshot(error: simnet::encoding::Error) -> String {
     format!("invalid snapshot of a group: {error}")
 }
 

@@ -75,5 +75,5 @@ pub(crate) fn is_large(command: &Command) -> bool {
 
 /// Returns the size of `value` in a message, in bytes.
 pub(crate) fn encoded_size(value: &impl Serialize) -> usize {
-    postcard::experimental::serialized_size(value).expect("commands and responses are serializable")
+    postcard::serialized_size(value).expect("commands and responses are serializable")
 }

@@ -63,11 +63,11 @@ impl StateMachine for Leases {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("encode the state")
+        postcard::to_vec(self).expect("encode the state")
     }
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        postcard::from_bytes(snapshot).map_err(|error| error.to_string())
+        simnet::encoding::from_bytes(snapshot).map_err(|error| error.to_string())
     }
 }
 

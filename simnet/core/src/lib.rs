@@ -48,7 +48,7 @@ pub use node::state_machine::StateMachine;
 pub use node::storage::{DiskOutcome, Storage};
 pub use node::time::Time;
 pub use node::{Names, NodeId};
-pub use node::{admission, parts, random, storage};
+pub use node::{admission, encoding, parts, random, storage};
 #[doc(hidden)]
 pub use node::{checksum, cluster, context, process, time};
 #[cfg(feature = "async")]

@@ -1241,7 +1241,7 @@ fn history_round_trips_through_serde() {
         "{json}"
     );
     let mut again: RegisterHistory = serde_json::from_str(&json).unwrap();
-    let bytes = postcard::to_stdvec(&history).unwrap();
+    let bytes = postcard::to_vec(&history).unwrap();
     assert_eq!(postcard::from_bytes::<RegisterHistory>(&bytes).unwrap().to_string(), history.to_string());
 
     assert_eq!(again.operations(), history.operations());

@@ -522,7 +522,7 @@ fn messages_and_encoded_bytes_are_counted_by_sender_receiver_and_name() {
     let (sim, [a, b, _], x) = sim();
     let mut sim = sim.counting_bytes();
     let order = Toy::Do(vec![Step::Send(b, 300), Step::Send(b, 1), Step::Send(x, 1)]);
-    let order_len = postcard::to_allocvec(&order).unwrap().len() as u64;
+    let order_len = postcard::to_vec(&order).unwrap().len() as u64;
     sim.inject(x, a, order);
     sim.run_for(ms(10));
     let pairs: Vec<_> =

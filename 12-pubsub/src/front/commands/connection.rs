@@ -115,7 +115,7 @@ impl Connection {
 
     /// Queues a request or an event.
     pub fn send(&mut self, value: &impl Serialize) {
-        self.write(&zmtp::frame(0, &postcard::to_allocvec(value).expect("messages are plain data")));
+        self.write(&zmtp::frame(0, &postcard::to_vec(value).expect("messages are plain data")));
     }
 
     /// Queues a heartbeat, unless other output is waiting.

@@ -55,7 +55,7 @@ impl Hub<Message> for Network {
             return;
         }
 
-        let bytes = postcard::experimental::serialized_size(message).unwrap() as u64 + OVERHEAD_BYTES;
+        let bytes = postcard::serialized_size(message).unwrap() as u64 + OVERHEAD_BYTES;
         let (link, rate) = self.bottleneck(from, to);
         let busy_until = self.busy_until.entry(link).or_insert(at);
         *busy_until = at.max(*busy_until) + Duration::from_micros(rate.takes_us(bytes));

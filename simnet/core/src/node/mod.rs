@@ -7,6 +7,7 @@ mod background_checkpoint;
 pub mod checksum;
 pub mod cluster;
 pub mod context;
+pub mod encoding;
 pub mod hash;
 mod id;
 pub(crate) mod kernel;

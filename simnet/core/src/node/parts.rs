@@ -139,12 +139,12 @@ impl Parts {
     /// # Panics
     /// Panics if the message has to be split and `max_bytes` is less than 100.
     pub fn send<M: Message>(&mut self, to: NodeId, message: M, max_bytes: usize) -> Result<M, Part> {
-        let length = postcard::experimental::serialized_size(&message).expect("messages are serializable");
+        let length = postcard::serialized_size(&message).expect("messages are serializable");
         if length <= max_bytes {
             return Ok(message);
         }
 
-        let bytes = postcard::to_allocvec(&message).expect("messages are serializable");
+        let bytes = postcard::to_vec(&message).expect("messages are serializable");
         let mut hash = TraceHash::default();
         hash.write(&bytes);
         let transfer = Outgoing { of: hash.finish(), bytes: bytes.into() };

@@ -53,7 +53,7 @@ pub trait Message: Clone + Debug + Eq + Hash + Serialize + DeserializeOwned + 's
 
 /// Returns the size of `message` in bytes, as the real transports encode it.
 pub(crate) fn encoded_len<M: Message>(message: &M) -> u64 {
-    postcard::experimental::serialized_size(message).map_or(0, |size| size as u64)
+    postcard::serialized_size(message).map_or(0, |size| size as u64)
 }
 
 /// The name of the invariant that no message exceeds the size limit of its transport.

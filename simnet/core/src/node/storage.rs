@@ -5,6 +5,7 @@
 pub use super::background_checkpoint::BackgroundCheckpoint;
 use super::background_checkpoint::Handoff;
 use crate::node::context::{Effect, EffectOf};
+use crate::node::encoding;
 use crate::node::process::Process;
 use crate::node::random::{Random, RandomSource};
 use serde::de::DeserializeOwned;
@@ -349,12 +350,11 @@ impl<'a, P: Process> Storage<'a, P> {
 }
 
 fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_allocvec(value)
-        .unwrap_or_else(|error| panic!("could not encode a write to storage: {error}"))
+    encoding::to_vec(value).unwrap_or_else(|error| panic!("could not encode a write to storage: {error}"))
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8], what: impl Fn() -> String) -> T {
-    postcard::from_bytes(bytes).unwrap_or_else(|error| {
+    encoding::from_bytes(bytes).unwrap_or_else(|error| {
         panic!(
             "{} in storage is not a {}: {error}; read it as the type it was written as",
             what(),

@@ -24,7 +24,7 @@ pub(super) struct Packet {
 impl Packet {
     /// Returns the packet that carries `envelope`: `latest` with one more receiver, or else a new packet.
     pub fn carrying<M: Message>(envelope: &Envelope<'_, M>, latest: Option<Packet>) -> Packet {
-        let payload = postcard::to_allocvec(envelope.message).unwrap_or_default();
+        let payload = postcard::to_vec(envelope.message).unwrap_or_default();
         let mut packet = match latest {
             Some(latest) if latest.can_carry(envelope, &payload) => latest,
             _ => Packet {

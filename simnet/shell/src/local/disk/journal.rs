@@ -184,7 +184,7 @@ pub(super) fn entry_of<W: Serialize>(generation: u64, offset: usize, tag: Tag, w
     // The body may be large, so serialize it directly into the output to avoid a copy.
     let mut bytes = vec![0; ENTRY_HEADER_LEN];
     if tag != Tag::Synced {
-        bytes = postcard::to_extend(writes, bytes).expect("writes are plain data");
+        postcard::to_extend(writes, &mut bytes).expect("writes are plain data");
     }
     let (head, body) = bytes.split_at_mut(ENTRY_HEADER_LEN);
     head.copy_from_slice(&encode_entry_header(generation, offset, tag, body));

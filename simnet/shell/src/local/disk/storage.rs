@@ -327,7 +327,7 @@ impl<M: Medium> FileStorage<M> {
         let Some((node, name)) = owner else { return UNOWNED_DIRECTORY_ID };
         let folder = directory_id.unwrap_or_else(|| self.medium.new_number());
         let owner = Owner { folder, node: node.0, name: name.to_string() };
-        let value = postcard::to_allocvec(&owner).expect("an owner is plain data");
+        let value = postcard::to_vec(&owner).expect("an owner is plain data");
         self.records.apply(Write::Record { name: OWNER.into(), value });
         folder
     }

@@ -195,7 +195,7 @@ impl<P: Process> Engine<P> {
         let length = envelope.message.len();
         let malformed =
             |what| Ok(Err(format!("the {length} bytes received are not a message of this protocol: {what}")));
-        let message: P::Message = match postcard::take_from_bytes(&envelope.message) {
+        let message: P::Message = match simnet_core::encoding::take_from_bytes(&envelope.message) {
             Ok((message, [])) => message,
             Ok((_, rest)) => return malformed(format!("{} trailing bytes", rest.len())),
             Err(error) => return malformed(error.to_string()),
@@ -409,7 +409,7 @@ impl<P: Process> Engine<P> {
             return;
         }
 
-        let bytes = postcard::to_allocvec(&message).expect("messages are plain data");
+        let bytes = postcard::to_vec(&message).expect("messages are plain data");
         self.tally.sent(self.identity.me, to, name, bytes.len() as u64);
         if to == self.identity.me {
             self.loopback.push_back((id, message));

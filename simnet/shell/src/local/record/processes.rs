@@ -111,7 +111,7 @@ impl<'a, P: Process> Typed<'a, P> {
 
 /// Appends `message` to `messages`, and returns its handle.
 fn store<M: Message>(messages: &mut Vec<M>, message: M) -> MessageHandle {
-    let bytes = postcard::experimental::serialized_size(&message).map_or(0, |size| size as u64);
+    let bytes = postcard::serialized_size(&message).map_or(0, |size| size as u64);
     let name = message.name();
     let waits_for_sync = message.waits_for_sync();
     messages.push(message);

@@ -130,7 +130,7 @@ impl Frame {
     /// Panics if the body is longer than [`MAX_BODY`]. A node never sends such a frame; see
     /// [`longest_message`](super::transport::TransportKind::longest_message).
     pub fn encode(&self) -> Vec<u8> {
-        seal(&postcard::to_allocvec(self).expect("frames are plain data"))
+        seal(&postcard::to_vec(self).expect("frames are plain data"))
     }
 
     /// Decodes `bytes` as exactly one frame.
@@ -228,7 +228,7 @@ fn take(bytes: &[u8]) -> Result<Option<(Frame, usize)>, FrameError> {
     }
 
     let malformed = |reason: String| FrameError::Body { length: body.len(), reason };
-    match postcard::take_from_bytes(body) {
+    match simnet_core::encoding::take_from_bytes(body) {
         Ok((frame, [])) => Ok(Some((frame, end))),
         Ok((_, rest)) => Err(malformed(format!("{} trailing bytes", rest.len()))),
         Err(error) => Err(malformed(error.to_string())),

@@ -50,7 +50,7 @@ impl Broadcast {
 
     /// Returns the datagram for the nodes of the run `run`.
     pub fn encode(self, run: u64) -> Vec<u8> {
-        let header = postcard::to_allocvec(&(run, &self.recipients)).expect("the header is plain data");
+        let header = postcard::to_vec(&(run, &self.recipients)).expect("the header is plain data");
         [MAGIC, &header, &Frame::Letter(self.first).encode()].concat()
     }
 }

@@ -268,7 +268,7 @@ mod tests {
 
     /// The checkpoint that [`begin`] requests.
     fn checkpoint() -> Write {
-        Write::Checkpoint { state: postcard::to_allocvec(&(7_u8, "state", 8_u8)).unwrap() }
+        Write::Checkpoint { state: postcard::to_vec(&(7_u8, "state", 8_u8)).unwrap() }
     }
 
     /// Commits entries 1 and 2, with a background checkpoint between them whose job has not run yet.

@@ -5,6 +5,7 @@
 
 use super::history::{History, Seen};
 use super::version_1::{HistoryV1, SeenV1};
+use simnet_core::encoding;
 
 /// The end of an announcement.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,19 +21,19 @@ pub(super) struct Postscript {
 }
 
 impl Postscript {
-    /// Appends the encoding to `bytes`.
-    pub fn append_to(&self, bytes: Vec<u8>) -> Vec<u8> {
+    /// Encodes the postscript in every version.
+    pub fn encode(&self) -> Vec<u8> {
         let version_1 = (HistoryV1::from(&self.history), self.has_log, SeenV1::from(&self.seen));
         let version_2 = (&self.history, &self.seen);
-        postcard::to_extend(&(version_1, version_2), bytes).expect("a postscript is plain data")
+        postcard::to_vec(&(version_1, version_2)).expect("a postscript is plain data")
     }
 
     /// Decodes a postscript of any version.
-    pub fn decode(bytes: &[u8]) -> postcard::Result<Self> {
-        let ((history, has_log, seen), rest) = postcard::take_from_bytes::<(HistoryV1, bool, SeenV1)>(bytes)?;
+    pub fn decode(bytes: &[u8]) -> Result<Self, encoding::Error> {
+        let ((history, has_log, seen), rest) = encoding::take_from_bytes::<(HistoryV1, bool, SeenV1)>(bytes)?;
         let is_version_1 = rest.is_empty();
         let (history, seen) =
-            if is_version_1 { (history.into(), seen.into()) } else { postcard::from_bytes(rest)? };
+            if is_version_1 { (history.into(), seen.into()) } else { encoding::from_bytes(rest)? };
         Ok(Postscript { history, has_log, seen, is_version_1 })
     }
 }

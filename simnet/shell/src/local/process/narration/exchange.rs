@@ -31,7 +31,7 @@ pub(crate) struct Exchange {
 impl Exchange {
     pub fn new(direction: Direction, peer: NodeId, message: &impl Message, names: &[Name]) -> Self {
         let name = message.name();
-        let body = match postcard::experimental::serialized_size(message) {
+        let body = match postcard::serialized_size(message) {
             Ok(bytes) if bytes > MAX_DESCRIBED_BYTES => Some(format!("({bytes} bytes)").into()),
             _ => match checked_label(&|| message.label(&Names::from_list(names))) {
                 Some(label) if label.is_empty() => None,

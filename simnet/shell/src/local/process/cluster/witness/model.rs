@@ -296,7 +296,7 @@ impl Model<'_> {
     fn announce(&mut self, from: usize) {
         let to = (from + 1 + self.below(MEMBERS - 1)) % MEMBERS;
         let Member { run: Some(run), restores, .. } = &self.members[from] else { return };
-        let bytes = run.witness.postscript_for(&to.to_string()).append_to(Vec::new());
+        let bytes = run.witness.postscript_for(&to.to_string()).encode();
         self.flights.push(Flight {
             from,
             to,

@@ -31,9 +31,8 @@ fn meet(member: &mut Witness, peer: &mut Witness) -> Option<Verdict> {
 
 /// Returns what a program of version 1 would announce instead of `postscript`.
 fn in_version_1(postscript: &Postscript) -> Postscript {
-    let version_1: (HistoryV1, bool, SeenV1) =
-        postcard::from_bytes(&postscript.append_to(Vec::new())).unwrap();
-    Postscript::decode(&postcard::to_allocvec(&version_1).unwrap()).unwrap()
+    let version_1: (HistoryV1, bool, SeenV1) = postcard::from_bytes(&postscript.encode()).unwrap();
+    Postscript::decode(&postcard::to_vec(&version_1).unwrap()).unwrap()
 }
 
 fn announced_count(witness: &Witness) -> u64 {

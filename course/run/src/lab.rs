@@ -16,11 +16,18 @@ use simnet::WorldKind;
 use simnet::{handout, nearest, text};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 /// The maximum sum of the points of a lab's tests.
 const MAX_POINTS: u64 = 1_000_000;
+
+/// The name of the file that describes a lab.
+pub const MANIFEST: &str = "lab.toml";
+
+/// The [edition](Manifest::edition) of a lab that states none.
+pub const FIRST_EDITION: NonZeroU32 = NonZeroU32::MIN;
 
 /// The contents of `lab.toml`. Its format is documented in `docs/file-formats.md`.
 #[derive(Clone, Debug, Deserialize)]
@@ -35,6 +42,9 @@ pub struct Manifest {
     pub title: String,
     /// One sentence that describes what the student builds.
     pub summary: String,
+    /// The version of the student files. It rises only when those of the last release no longer earn their points.
+    #[serde(default = "first_edition")]
+    pub edition: NonZeroU32,
     /// The files that a student may change, relative to the lab's directory.
     pub student_files: Vec<String>,
     /// The worlds (places to run nodes, such as `sim` or `docker`) that the lab's binary supports. The first
@@ -83,6 +93,10 @@ impl Manifest {
             }
         }
     }
+}
+
+fn first_edition() -> NonZeroU32 {
+    FIRST_EDITION
 }
 
 /// Reads a lab's parts, and fails if their points exceed [`MAX_POINTS`].
@@ -346,7 +360,7 @@ impl Lab {
 
     /// Returns the path of the manifest, relative to the workspace root.
     pub fn manifest_file(&self) -> String {
-        self.file(if self.is_primer() { primer::MANIFEST } else { "lab.toml" })
+        self.file(if self.is_primer() { primer::MANIFEST } else { MANIFEST })
     }
 
     /// Returns the two-digit number that identifies the lab in commands, such as `07`, or else `primer`.

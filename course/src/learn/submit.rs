@@ -14,9 +14,9 @@ use crate::workspace::given;
 use crate::workspace::given::checksums::{self, Checksums};
 use crate::workspace::route::Route;
 use crate::workspace::selection::Selection;
-use crate::workspace::{Files, own_parts};
-use anyhow::{Context, Result, ensure};
-use course_run::lab::{self, Folder, Lab};
+use crate::workspace::{Files, own_parts, second_version};
+use anyhow::{Context, Result, bail, ensure};
+use course_run::lab::{self, Folder, Lab, Part};
 use course_run::show;
 use course_run::workspace::{Workspace, files};
 use simnet::lab::result::table;
@@ -59,11 +59,14 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     );
     let changed_copies = checksums::warning(workspace);
     // The student may have edited `lab.toml`, or damaged its copy.
-    match Selection::parse_for_grading(&given, &args.lab) {
-        Ok(original) => lab.sheet = original.lab.sheet,
+    let manifest_root = match Selection::parse_for_grading(&given, &args.lab) {
+        Ok(original) => {
+            lab.sheet = original.lab.sheet;
+            &given.root
+        }
         Err(error) if changed_copies.is_empty() => return Err(error),
-        Err(_) => {}
-    }
+        Err(_) => &workspace.root,
+    };
 
     let dir = workspace.target().join("submit");
     files::create_dir(&dir)?;
@@ -74,9 +77,10 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     let _ = lock.lock();
     let archive = dir.join(format!("{}.zip", lab.folder.file_stem()));
 
+    ensure_no_conflict(workspace, &lab).with_context(|| not_written(workspace, &archive))?;
     let own = OwnFiles::read(&lab, &originals, Checksums::read(workspace).as_ref())
         .with_context(|| not_written(workspace, &archive))?;
-    let packed = pack(&lab, &own.taken).with_context(|| not_written(workspace, &archive))?;
+    let packed = pack(&lab, &own.taken, manifest_root).with_context(|| not_written(workspace, &archive))?;
     tree::write_zip(&archive, &packed).with_context(|| not_written(workspace, &archive))?;
     let names: String = packed.keys().map(|path| format!("  {path}\n")).collect();
     let archive = workspace.shown(&archive);
@@ -103,6 +107,35 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     score.with_context(|| format!("{archive} is complete, but could not be scored"))?;
     show::out(&format!("\nnext: upload {archive} as it is\n"));
     Ok(0)
+}
+
+/// Fails if an update could not merge an assigned file of `lab`. That file lacks the course's changes, although the
+/// archive would state the current edition.
+fn ensure_no_conflict(workspace: &Workspace, lab: &Lab) -> Result<()> {
+    for file in assigned_parts(workspace, lab)?.iter().flat_map(|part| &part.files) {
+        let path = lab.file(file);
+        let new = second_version(&path);
+        if workspace.root.join(&new).exists() {
+            bail!(
+                "an update has left a conflict in {path}; next: move your code into {new} and rename that to {path}, or delete it if your file passes the tests"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Returns the parts in the archive of `lab`, whichever are selected, except those that the student's path leaves out.
+fn assigned_parts(workspace: &Workspace, lab: &Lab) -> Result<Vec<Part>> {
+    if lab.folder.is_practical() {
+        return Ok(lab.sheet.parts.clone());
+    }
+    let mut whole = Lab::load(lab.folder.clone())?;
+    // A damaged path must not prevent the submission.
+    if let Ok(Some(route)) = Route::of(workspace) {
+        let unassigned = own_parts::unassigned(workspace, &route, &whole);
+        whole.sheet.parts.retain(|part| unassigned.part(&part.id).is_err());
+    }
+    Ok(whole.sheet.parts)
 }
 
 /// Says that `archive` was not written, so that an earlier one is not mistaken for the new one.
@@ -145,9 +178,11 @@ pub fn practical_reminder(workspace: &Workspace, lab: &Lab) -> String {
     format!("to hand in the practical: cargo course submit {}\n", practical.argument())
 }
 
-/// Returns the contents of the archive: the `taken` files and the design document, under the lab's directory.
-fn pack(lab: &Lab, taken: &Files) -> Result<Tree> {
-    let mut packed = Tree::new();
+/// Returns the contents of the archive: the `taken` files and the design document, under the lab's directory. The
+/// lab's manifest from `manifest_root` states their edition.
+fn pack(lab: &Lab, taken: &Files, manifest_root: &Path) -> Result<Tree> {
+    let manifest = format!("{}/{}", lab.folder.of_lab().name, lab::MANIFEST);
+    let mut packed = tree::read_existing(manifest_root, [manifest.as_str()])?;
     for (file, bytes) in taken {
         let is_external = external::contains(lab, file);
         let max = own_files::max_bytes(is_external);

@@ -88,11 +88,15 @@ pub fn run(out: &Path, clone: &Workspace, silence_warnings: fn(&str) -> String) 
         page.push_str(&list("your instructor has deleted these files; delete yours too", &missing.deleted));
     }
 
-    page.push_str(&format!("\nnext:\n  cd {}\n", quoted(out)));
+    // The build can take minutes, and an interruption must not hide the conflicts.
+    show::out(&page);
+    show::out(&super::own_code::build(&existing, &new));
+
+    let mut next = format!("\nnext:\n  cd {}\n", quoted(out));
     for command in commands {
-        page.push_str(&format!("  {command}\n"));
+        next.push_str(&format!("  {command}\n"));
     }
-    show::out(&format!("{page}  cargo course labs\n"));
+    show::out(&format!("{next}  cargo course labs\n"));
     show::out(&super::ignored::warning(out, &new.files));
     Ok(0)
 }

@@ -6,11 +6,11 @@ use crate::syntax::todo_with_title;
 use crate::tree::{self, File, Tree, same_contents, with_unix_line_endings};
 use crate::workspace::git::merge_file;
 use crate::workspace::given::checksums::Checksums;
-use crate::workspace::leftovers::{ALLOW_UNREACHABLE, NOTE};
+use crate::workspace::leftovers::ALLOW_UNREACHABLE;
 use crate::workspace::plan::Plan;
 use crate::workspace::solved::Solved;
 use crate::workspace::tasks::{self, Task};
-use crate::workspace::{ROOT_MANIFEST, is_generated};
+use crate::workspace::{ROOT_MANIFEST, is_generated, second_version};
 use anyhow::Result;
 use course_run::lab::Lab;
 use course_run::show;
@@ -133,10 +133,9 @@ impl Merge {
         }
 
         for path in tree.keys() {
-            for second_version in [format!("{path}.mine"), format!("{path}.new")] {
-                if existing.root.join(&second_version).is_file() && !merge.write.contains_key(&second_version)
-                {
-                    merge.unresolved.push(second_version);
+            for saved in [format!("{path}.mine"), second_version(path)] {
+                if existing.root.join(&saved).is_file() && !merge.write.contains_key(&saved) {
+                    merge.unresolved.push(saved);
                 }
             }
         }
@@ -252,7 +251,7 @@ impl Merge {
                 }
             }
             (Some(_), Some(_)) if kind == FileKind::NewWholeFileTask => {
-                self.plan_write(&format!("{path}.new"), new);
+                self.plan_write(&second_version(path), new);
                 self.conflicts.push(format!(
                     "  {path}: now a whole-file task; your file is unchanged and still valid, and the new version is {path}.new\n"
                 ));
@@ -306,7 +305,7 @@ impl Merge {
 
     /// Plans to leave the student file at `path` as it is, and to put the `new` version next to it.
     fn plan_second_version(&mut self, path: &str, new: &File) {
-        self.plan_write(&format!("{path}.new"), new);
+        self.plan_write(&second_version(path), new);
         self.conflicts.push(format!(
             "  {path}: conflict; your file is unchanged, and the updated version is {path}.new\n"
         ));
@@ -322,7 +321,7 @@ impl Merge {
             && bytes != own.bytes
         {
             self.plan_write(path, &File { bytes, ..*new });
-            self.plan_write(&format!("{path}.new"), new);
+            self.plan_write(&second_version(path), new);
             self.conflicts.push(format!(
                 "  {path}: solutions were added, except where you have changed the lines; {path}.new has all of them\n"
             ));
@@ -402,20 +401,13 @@ pub fn with_current_titles(file: &File, lab: Option<&Lab>) -> File {
 /// Adds the lines that silence the warnings of tasks to a file from a starter that lacks them.
 ///
 /// The student's version, `own`, gets them only where its neighboring lines are unchanged. Otherwise, each of them
-/// would conflict with the solution that has replaced the `todo!`. Both versions lose the lines that starters no
-/// longer have.
+/// would conflict with the solution that has replaced the `todo!`.
 fn silence_warnings(own: &mut File, base: &mut File, add_lines: fn(&str) -> String) -> Result<()> {
     let Some(text) = base.text() else { return Ok(()) };
     let silenced = File::from(add_lines(text));
     if let Some(bytes) = merge_file(own, base, &silenced, &["--ours"])? {
         own.bytes = bytes;
         base.bytes = silenced.bytes;
-    }
-
-    for file in [own, base] {
-        if let Some(text) = file.text() {
-            file.bytes = without_function_attributes(text).into_bytes();
-        }
     }
     Ok(())
 }
@@ -431,10 +423,4 @@ fn follow_deleted_first_line(own: &File, versions: [&mut File; 2]) {
             version.bytes = rest.to_vec();
         }
     }
-}
-
-/// Removes the `#[allow(unreachable_code)]` that an earlier starter has put before a task's function.
-pub fn without_function_attributes(text: &str) -> String {
-    let attribute = format!("#[allow(unreachable_code)] {NOTE}");
-    text.split_inclusive('\n').filter(|line| line.trim() != attribute).collect()
 }

@@ -9,6 +9,7 @@ pub mod from_clone;
 mod hand_edits;
 pub mod ignored;
 pub mod merge;
+pub mod own_code;
 pub mod own_packages;
 pub mod own_settings;
 mod solving;

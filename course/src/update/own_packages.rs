@@ -3,7 +3,8 @@
 //! `cargo new` and `starter --add` both edit the list `members`, which a merge of lines can report as a conflict.
 //! So the student's entries move into the course's new version first, and only the other changes are merged by lines.
 
-use crate::tree::File;
+use crate::tree::{self, File, Tree};
+use crate::workspace::ROOT_MANIFEST;
 use course_run::workspace::files;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -57,6 +58,22 @@ pub fn carry_over(root: &Path, base: &File, own: &File, new: &File) -> Option<Ma
     }
 
     Some(Manifests { own: own_manifest.to_string().into(), new: new_manifest.to_string().into() })
+}
+
+/// Returns the directories of the student's packages among the members of the workspace at `root`, whose other files come
+/// from `starter`.
+pub fn members(root: &Path, starter: &Tree) -> Vec<String> {
+    let Some(manifest) = tree::read_file(&root.join(ROOT_MANIFEST)).ok().as_ref().and_then(parse) else {
+        return Vec::new();
+    };
+    let Some(workspace) = manifest.get("workspace").and_then(Item::as_table_like) else { return Vec::new() };
+
+    let mut members = paths(workspace, "members");
+    members.retain(|member| {
+        let manifest = format!("{member}/Cargo.toml");
+        root.join(&manifest).is_file() && !starter.contains_key(&manifest)
+    });
+    members
 }
 
 /// Formats a list of packages with one on each line, so that git can merge a student's new package with a new lab.

@@ -37,6 +37,14 @@ pub const COMMIT_FILE: &str = ".course-commit";
 /// A student's files, keyed by their path within the lab.
 pub type Files = BTreeMap<String, Vec<u8>>;
 
+/// The end of the name of a [`second_version`].
+pub const SECOND_VERSION_SUFFIX: &str = ".new";
+
+/// Returns the path at which an update saves the course's version of the student file at `path` after a conflict.
+pub fn second_version(path: &str) -> String {
+    format!("{path}{SECOND_VERSION_SUFFIX}")
+}
+
 /// Whether a program writes the file at `path`, so that it has no copy in `.given/`, no merge and no backup.
 pub fn is_generated(path: &str) -> bool {
     path == LOCK_FILE || path == COMMIT_FILE

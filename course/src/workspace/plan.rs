@@ -51,7 +51,9 @@ impl Phase {
             Some(checksums::FILE) => Phase::Checksums,
             Some(_) => Phase::Copies,
             None if path == ROOT_MANIFEST => Phase::RootManifest,
-            None if path.ends_with(".mine") || path.ends_with(".new") => Phase::SecondVersions,
+            None if path.ends_with(".mine") || path.ends_with(super::SECOND_VERSION_SUFFIX) => {
+                Phase::SecondVersions
+            }
             None => Phase::Files,
         }
     }

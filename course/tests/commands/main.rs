@@ -42,6 +42,7 @@ mod systems;
 mod tasks_and_parts;
 mod teaching_material;
 mod timeouts;
+mod updated_code;
 mod upgrade;
 mod usage_errors;
 mod user_settings;

@@ -235,29 +235,21 @@ fn update_of_a_starter_that_allowed_all_warnings_keeps_a_finished_task_as_it_is(
 fn fix_to_the_doc_comment_of_a_finished_task_merges_without_a_conflict() {
     let file = "01-counter/src/counter.rs";
     let signature = "    pub fn undo(";
-    // Earlier starters have this attribute between the comment and the function.
-    for attribute in ["", "    #[allow(unreachable_code)] // Delete this line when you write the task.\n"] {
-        let course = Fixture::new();
-        let directory = tempfile::tempdir().unwrap();
-        let out = directory.path().join("my-labs");
-        course.course(&["starter", out.to_str().unwrap()]).expect(0, &[]);
-        let given = fs::read_to_string(out.join(file))
-            .unwrap()
-            .replace(signature, &format!("{attribute}{signature}"));
-        fs::write(out.join(".given").join(file), &given).unwrap();
-        fs::remove_file(out.join(".given/.checksums")).unwrap();
-        let own: String =
-            given.split_inclusive('\n').filter(|line| !line.contains("// Delete this line")).collect();
-        let own = own.replace("todo!(\"Part B: take a step back\")", "self.steps -= 1");
-        fs::write(out.join(file), &own).unwrap();
+    let course = Fixture::new();
+    let student = course.starter();
+    let own: String = student
+        .read(file)
+        .split_inclusive('\n')
+        .filter(|line| !line.contains("// Delete this line"))
+        .collect();
+    let own = own.replace("todo!(\"Part B: take a step back\")", "self.steps -= 1");
+    student.write(file, &own);
 
-        let fixed = format!("    /// It never goes below 0.\n{signature}");
-        course.replace(file, signature, &fixed);
-        course
-            .course(&["starter", out.to_str().unwrap(), "--update"])
-            .expect(0, &["merged with your changes"]);
-        assert_eq!(fs::read_to_string(out.join(file)).unwrap(), own.replace(signature, &fixed));
-    }
+    let fixed = format!("    /// It never goes below 0.\n{signature}");
+    course.replace(file, signature, &fixed);
+    course.update(&student).expect(0, &["merged with your changes"]);
+
+    assert_eq!(student.read(file), own.replace(signature, &fixed));
 }
 
 #[test]

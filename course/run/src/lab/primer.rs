@@ -107,6 +107,7 @@ pub(super) fn load(folder: Folder) -> Result<Lab> {
         topic: folder.topic.clone(),
         title: "Rust primer".to_owned(),
         summary: "The Rust that the labs need.".to_owned(),
+        edition: super::FIRST_EDITION,
         student_files: parts.iter().flat_map(|part| part.files.clone()).collect(),
         worlds: Vec::new(),
         picture: None,

@@ -44,6 +44,7 @@ cargo course starter ../my-labs --update
 
 The clone first builds the tool, which takes about 5 minutes. The update keeps your code, backs it up in `.replaced/`, and leaves no conflict markers. If it cannot merge
 a file with tasks, it keeps yours, which then lacks the course's changes: move your code into the `FILE.new` next to it, and rename that to `FILE`.
+It then builds the labs that you have worked on, and names any that does not compile.
 Finish by running the git commands that it prints, so that later pulls work, and then delete `new-labs`.
 ";
 

@@ -100,7 +100,10 @@ pub fn run(out: &Path, changes: Changes, workspace: &Workspace) -> Result<u8> {
         }
         _ => "git diff --stat".to_owned(),
     };
-    show::out(&format!("{page}\nnext:\n  cd {}\n  {next}\n", quoted(out)));
+    // The build can take minutes, and an interruption must not hide the conflicts.
+    show::out(&page);
+    show::out(&update::own_code::build(&existing, &new));
+    show::out(&format!("\nnext:\n  cd {}\n  {next}\n", quoted(out)));
     show::out(&update::ignored::warning(out, &new.files));
     Ok(0)
 }

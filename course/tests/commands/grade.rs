@@ -4,6 +4,7 @@
 #![cfg(target_os = "linux")]
 
 mod class_page;
+mod editions;
 mod faults;
 mod limits;
 mod links;

@@ -209,6 +209,34 @@ fn github_and_classroom_50_packages_grade_a_checkout() {
 
 #[test]
 #[ignore = "slow; `.ci/run tool` runs it"]
+fn classroom_50_asks_for_an_update_above_the_score_of_another_edition() {
+    let course = Fixture::new();
+    let student = course.starter();
+    student.commit();
+    course.replace("01-counter/lab.toml", "worlds =", "edition = 2\nworlds =");
+    let bundle = Fixture::empty();
+    let out = bundle.root().to_str().unwrap();
+    course.course(&["grade", "--package", "classroom50", "--lab", "01", "--out", out]).expect(0, &[]);
+    let environment =
+        ["CLASSROOM", "ASSIGNMENT", "SUBMISSION_TAG", "COMMIT_URL", "RELEASE_URL"].map(|name| (name, "x"));
+    let first_row = || {
+        points(&bundle.path("autograder.py"), student.root(), &environment);
+        let result: serde_json::Value = serde_json::from_str(&student.read("result.json")).unwrap();
+        assert_eq!(result["score"], 1);
+        result["tests"][0]["test-name"].as_str().unwrap().to_owned()
+    };
+
+    let before = first_row();
+    shell(student.root(), "git checkout -q .; git clean -qfd").expect(0, &[]);
+    course.update(&student).expect(0, &[]);
+    let after = first_row();
+
+    assert!(before.contains("edition 2 is graded. Update your workspace"), "{before}");
+    assert_eq!(after, "part_a_begins_at_zero");
+}
+
+#[test]
+#[ignore = "slow; `.ci/run tool` runs it"]
 fn autograder_gives_partial_credit_after_a_compile_error_or_a_hang() {
     let course = Fixture::new();
     let directory = tempfile::tempdir().unwrap();

@@ -98,7 +98,7 @@ impl<'a> Arrival<'a> {
         submission.note_missing_files(self.selection);
 
         let mut hash = digest(&(setup_digest, &self.upload.account, &submission.notes, &submission.files));
-        if submission.doubts.are_only_strays {
+        if submission.doubts.are_lifted_by_full_score {
             // These doubts may become remarks of the result.
             hash = digest(&(hash, &submission.doubts.reasons));
         }
@@ -159,19 +159,24 @@ fn origin_of(upload: &Upload, selection: &Selection, given: &Tree) -> Origin {
     Origin { attachment_id: attempt.latest_attachment_id(), contents }
 }
 
-/// Stores the doubts about `submission` in its `score`. If the score has full points, stray files are only remarks,
-/// because no other code could have earned more.
+/// Stores the doubts about `submission` in its `score`. If the score has full points, stray files and another
+/// edition are only remarks, because no other code could have earned more.
 fn record_doubts(score: &mut SubmissionScore, submission: &Submission, is_accepted: bool) {
-    let Doubts { reasons, are_only_strays } = &submission.doubts;
+    let Doubts { reasons, are_lifted_by_full_score, edition } = &submission.doubts;
     score.doubt = None;
-    if *are_only_strays && score.points == score.possible && !is_accepted {
+    if *are_lifted_by_full_score && score.points == score.possible && !is_accepted {
         for reason in reasons {
             if !score.notes.contains(reason) {
                 score.notes.push(reason.clone());
             }
         }
     } else if !reasons.is_empty() {
-        score.doubt = Some(Doubt { reasons: reasons.clone(), digest: doubt_digest(submission), is_accepted });
+        score.doubt = Some(Doubt {
+            reasons: reasons.clone(),
+            edition: *edition,
+            digest: doubt_digest(submission),
+            is_accepted,
+        });
     }
 }
 

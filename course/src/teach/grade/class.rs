@@ -145,6 +145,12 @@ fn class(lab: &Lab, workspace: &Workspace, size: usize) -> Result<Vec<Synthetic>
         generated.push(Synthetic::new(format!("right-{number}"), complete.clone(), all..=all));
     }
     generated.truncate(size);
+
+    // Like the archive of `submit`, each submission has the manifest, which states its edition.
+    let manifest = lab.manifest_file();
+    for submission in &mut generated {
+        submission.files.insert(manifest.clone(), tree::text(&starter, &manifest)?.to_owned().into());
+    }
     Ok(generated)
 }
 

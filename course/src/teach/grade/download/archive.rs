@@ -4,7 +4,7 @@
 //! ever written to the path in its name; an archive within it is copied to a temporary file without a name.
 
 use super::design;
-use super::file_kinds::{is_external, is_misnamed_source, is_os_metadata};
+use super::file_kinds::{is_edition_file, is_external, is_misnamed_source, is_os_metadata};
 use crate::scoring::own_files;
 use crate::tree::Tree;
 use anyhow::{Context, Result, bail, ensure};
@@ -40,6 +40,8 @@ pub struct Found {
     pub files: BTreeMap<String, Vec<u8>>,
     /// The contents of the design documents, keyed by path. They are not among `files`.
     pub documents: BTreeMap<String, Vec<u8>>,
+    /// The files that [show the edition](is_edition_file) of others, keyed by path. They are not among `files`.
+    pub edition_files: BTreeMap<String, Vec<u8>>,
     /// The text files that may be code under another name, keyed by path. They are never graded.
     pub other_texts: BTreeMap<String, Vec<u8>>,
     /// One message for each file that was skipped, with the reason.
@@ -101,6 +103,8 @@ impl Found {
         let is_document = design::is_document(&path) && !is_external(&path);
         let files = if is_document {
             &mut self.documents
+        } else if is_edition_file(&path) {
+            &mut self.edition_files
         } else if is_misnamed_source(&path) {
             &mut self.other_texts
         } else {
@@ -153,9 +157,9 @@ impl Found {
         Ok(())
     }
 
-    /// Records that the wanted file at `path` was not read. A design document is never graded, so it gets only a note.
+    /// Records that the wanted file at `path` was not read. A file that is never graded gets only a note.
     fn skip(&mut self, path: &str, reason: String) {
-        if !design::is_document(path) {
+        if !design::is_document(path) && !is_edition_file(path) {
             self.skipped.push(Skipped { path: path.to_owned(), reason: reason.clone() });
         }
         self.notes.push(reason);

@@ -1,6 +1,8 @@
 //! Recognizes kinds of uploaded files by their names.
 
 use crate::scoring::external;
+use crate::workspace::SECOND_VERSION_SUFFIX;
+use course_run::lab;
 
 /// The directories that never contain a student's own code.
 pub(crate) const IGNORED_DIRS: [&str; 7] =
@@ -21,6 +23,12 @@ pub fn is_misnamed_source(path: &str) -> bool {
         && !path.ends_with(".rs")
         && !is_external(path)
         && [".rs", ".txt"].iter().any(|extension| lowercase.ends_with(extension))
+}
+
+/// Whether `path` may show the edition of other files, as a `lab.toml` does, and what an update saves after a conflict.
+pub fn is_edition_file(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    (name == lab::MANIFEST || name.ends_with(SECOND_VERSION_SUFFIX)) && !is_external(path)
 }
 
 /// Whether `path` is in a directory of external programs, of any lab, and is not hidden there.

@@ -10,7 +10,7 @@ use super::design::{self, Document};
 use super::upload::{Upload, UploadedFile, name_of};
 use crate::scoring::{external, own_files};
 use crate::teach::grade::download::file_kinds::{
-    IGNORED_DIRS, is_external, is_misnamed_source, is_os_metadata,
+    IGNORED_DIRS, is_edition_file, is_external, is_misnamed_source, is_os_metadata,
 };
 use crate::teach::grade::download::upload;
 use crate::teach::grade::platform::account;
@@ -239,7 +239,7 @@ impl Contents {
                 file,
                 format!("{} is a {extension} archive, which is not supported", name_of(path)),
             );
-        } else if is_source(name, &self.student_files) || design::is_document(name) {
+        } else if is_wanted_alone(name, &self.student_files) {
             let reader = File::open(path)?;
             single_files.take(name.clone(), reader.metadata()?.len(), reader)?;
         } else if archive::read(path, &|path| is_wanted(path, &[])).is_ok_and(|found| !found.files.is_empty())
@@ -266,9 +266,7 @@ impl Contents {
         walk.folder(&folder.path, "", 0)?;
         // Next to source directories, files such as `Cargo.toml` are expected and not worth a remark.
         if !walk.found.files.is_empty() {
-            walk.top_level.retain(|path| {
-                is_source(&name_of(path), &self.student_files) || design::is_document(&name_of(path))
-            });
+            walk.top_level.retain(|path| is_wanted_alone(&name_of(path), &self.student_files));
         }
         self.push(&folder.name, Kind::Directory, walk.found, folder.attempt, None);
 
@@ -292,8 +290,14 @@ fn is_source(path: &str, student_files: &[String]) -> bool {
     path.ends_with(".rs") || upload::namesake(path, student_files).is_some()
 }
 
+/// Whether a file with this `name` is read even if it was uploaded without its directory.
+fn is_wanted_alone(name: &str, student_files: &[String]) -> bool {
+    is_source(name, student_files) || design::is_document(name) || is_edition_file(name)
+}
+
 /// Whether `path` may be a student's work: a source file that is not a test or a part of the framework or the primer, a
-/// part of an external program, or a design document. The checksums of `.given/` are wanted too.
+/// part of an external program, or a design document. The checksums of `.given/` are wanted too, and so is what
+/// shows the edition.
 fn is_wanted(path: &str, student_files: &[String]) -> bool {
     let parts: Vec<&str> = path.split('/').collect();
     if parts.ends_with(&[given::FOLDER, checksums::FILE]) {
@@ -306,7 +310,7 @@ fn is_wanted(path: &str, student_files: &[String]) -> bool {
         Some(lab) => &parts[lab + 1..],
         None => &parts[..],
     };
-    (is_source(path, student_files) || is_misnamed_source(path) || is_external(path) || design::is_document(path))
+    (is_wanted_alone(path, student_files) || is_misnamed_source(path) || is_external(path))
         // macOS adds a `._NAME` for each file, and editors keep their locks in hidden files.
         && !parts.last().is_some_and(|name| name.starts_with('.'))
         && !parts.iter().any(|part| IGNORED_DIRS.contains(part))
@@ -355,17 +359,26 @@ impl Walk {
                 if !is_os_metadata(&name) {
                     self.top_level.push(entry.path());
                 }
+                // A `lab.toml` applies both to the single files beside it and to those in subdirectories.
+                if is_edition_file(&name) {
+                    self.take(path, &entry.path())?;
+                }
             } else if is_wanted(&path, &self.student_files) {
                 if kind.is_file() {
-                    let file = File::open(entry.path()).with_context(|| format!("cannot read {path}"))?;
-                    let length = file.metadata()?.len();
-                    self.found.take(path, length, file)?;
+                    self.take(path, &entry.path())?;
                 } else {
                     self.found.note_skipped_link(&path);
                 }
             }
         }
         Ok(())
+    }
+
+    /// Adds the file at `location`, which has this `path` in the upload.
+    fn take(&mut self, path: String, location: &Path) -> Result<()> {
+        let file = File::open(location).with_context(|| format!("cannot read {path}"))?;
+        let length = file.metadata()?.len();
+        self.found.take(path, length, file)
     }
 }
 

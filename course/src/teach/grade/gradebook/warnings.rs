@@ -9,6 +9,7 @@ use super::{
 use crate::teach::grade::platform::account::Platform;
 use crate::teach::grade::scores::score::{HELD_BACK, SubmissionScore};
 use crate::teach::grade::scores::standard::OTHER_VERSION;
+use crate::teach::grade::submission::edition::OtherEdition;
 use course_run::show;
 use simnet::text::quoted;
 
@@ -161,8 +162,27 @@ fn naming(students: &[&str], problem: &str) -> Option<String> {
 
 /// Returns the error about a `row` that is held back for this `reason`.
 fn held_back_error(row: &SubmissionScore, reason: &str) -> String {
+    let accept = format!(
+        "to export {} of {} points, add --accept {} to this command",
+        row.points,
+        row.possible,
+        quoted(&row.student)
+    );
+    let next = match row.other_edition() {
+        None => format!("{accept}. {}", other_upload_advice(row)),
+        Some(OtherEdition::Older) => {
+            format!("send the student this sentence: {} Otherwise, {accept}", row.advice_for_student())
+        }
+        Some(OtherEdition::Newer) => format!("update this course, and grade again. Otherwise, {accept}"),
+    };
+    // The reason quotes the names of the student's files.
+    format!("{} is {reason}; next: {next}", row.student).replace(char::is_control, " ")
+}
+
+/// Says how to grade another upload in place of the one that is held back in `row`.
+fn other_upload_advice(row: &SubmissionScore) -> String {
     let held_against = row.upload_check.as_ref().and_then(|check| check.held_against.as_ref());
-    let other_way = match held_against {
+    match held_against {
         None => format!(
             "Otherwise put the archive that `cargo course submit {}` writes for the student into override/",
             row.submit_argument()
@@ -176,14 +196,5 @@ fn held_back_error(row: &SubmissionScore, reason: &str) -> String {
         Some(_) => {
             "If another upload counts instead, put it into override/, and also pass --accept".to_owned()
         }
-    };
-    let error = format!(
-        "{} is {reason}; next: to export {} of {} points, add --accept {} to this command. {other_way}",
-        row.student,
-        row.points,
-        row.possible,
-        quoted(&row.student)
-    );
-    // The reason quotes the names of the student's files.
-    error.replace(char::is_control, " ")
+    }
 }

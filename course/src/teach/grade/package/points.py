@@ -22,6 +22,7 @@ PACKAGE = Path(__file__).resolve().parent
 GIVEN = Path(".given")
 # `cargo course autograde` lists the files here that seem to be part of the solution, but are unused.
 DOUBTS = Path("target/course", f"{LAB}-doubts.txt")
+UPDATE_WORKSPACE = 'Update your workspace (see "Get fixes and upgrades" in its README.md).'
 TOOL = os.environ.get("COURSE", "cargo course").split()
 # The time for building and testing. A job ends after 15 minutes, which include its setup and
 # the upload of its results.
@@ -49,6 +50,35 @@ def has_moved(path: Path) -> bool:
     if path.name == "mod.rs":
         return path.parent.with_suffix(".rs").exists()
     return path.suffix == ".rs" and (path.with_suffix("") / "mod.rs").exists()
+
+
+def edition_of(lab: Path) -> int:
+    """Returns the edition of the lab in this directory, by the rules of `cargo course grade`."""
+    if any(lab.glob("src/**/*.new")):
+        return 1
+    try:
+        edition = tomllib.loads((lab / "lab.toml").read_text(encoding="utf-8")).get("edition")
+    except (OSError, ValueError):
+        return 1
+    return edition if isinstance(edition, int) else 1
+
+
+def edition_doubts() -> list[str]:
+    """Describes the student's labs that have another edition than the graded one.
+
+    The tests use the student's own earlier labs too, so those count as well.
+    """
+    given = PACKAGE / "given" if (PACKAGE / "given").is_dir() else GIVEN
+    doubts = []
+    for manifest in sorted(given.glob("*/lab.toml")):
+        lab = Path(manifest.parent.name)
+        own = edition_of(lab)
+        graded = edition_of(manifest.parent)
+        if own == graded or not lab.is_dir():
+            continue
+        advice = UPDATE_WORKSPACE if own < graded else "Ask your instructor to update the grader."
+        doubts.append(f"your {lab} counts as edition {own}, but edition {graded} is graded. {advice}")
+    return doubts
 
 
 def restore_provided_files() -> None:
@@ -125,10 +155,10 @@ def commit_time() -> str:
     ).stdout.strip()
 
 
-def report_to_classroom50(tests: list[TestResult]) -> None:
+def report_to_classroom50(tests: list[TestResult], doubts: list[str]) -> None:
     """Writes result.json in the `classroom50/result/v1` format."""
     # The schema has no place for a remark.
-    doubts = [{"test-name": reason, "passed": False, "score": 0, "max-score": 0} for reason in read_doubts()]
+    remarks = [{"test-name": doubt, "passed": False, "score": 0, "max-score": 0} for doubt in doubts]
     result = {
         "schema": "classroom50/result/v1",
         "classroom": os.environ["CLASSROOM"],
@@ -140,7 +170,7 @@ def report_to_classroom50(tests: list[TestResult]) -> None:
         "datetime": commit_time(),
         "score": sum(test.score for test in tests),
         "max-score": sum(test.max_score for test in tests),
-        "tests": doubts
+        "tests": remarks
         + [
             {
                 "test-name": test.name,
@@ -154,7 +184,7 @@ def report_to_classroom50(tests: list[TestResult]) -> None:
     Path("result.json").write_text(json.dumps(result, indent=2), encoding="utf-8")
 
 
-def report_to_github(tests: list[TestResult]) -> None:
+def report_to_github(tests: list[TestResult], doubts: list[str]) -> None:
     """Writes the job summary, the annotations with the score, and the step outputs.
 
     The output `result` has the format of autograding-grading-reporter. The workflow does not use
@@ -165,7 +195,7 @@ def report_to_github(tests: list[TestResult]) -> None:
     print(f"::notice title=Autograding complete::Points {score}/{max_score}")
     print(f"::notice title=Autograding report::{report}")
     if summary := os.environ.get("GITHUB_STEP_SUMMARY"):
-        lines = [f"**This score may be too low:** {doubt}\n" for doubt in read_doubts()]
+        lines = [f"**This score may be too low:** {doubt}\n" for doubt in doubts]
         lines += [f"## {LAB}: {score} of {max_score} points", "", "| Test | Points |", "|---|--:|"]
         for test in tests:
             proves = test.proves.replace("|", "\\|")
@@ -198,14 +228,24 @@ def report_to_github(tests: list[TestResult]) -> None:
         output.write(f"result={encoded}\nstatus={result['status']}\n")
 
 
+def warn(doubts: list[str]) -> None:
+    """Prints each doubt as an annotation."""
+    for doubt in doubts:
+        print(f"::warning title=This score may be too low::{doubt}", flush=True)
+
+
 def main() -> None:
     """Grades the checkout in the current directory."""
+    # This comes first, because restoring replaces lab.toml, and another edition may not even build.
+    editions = edition_doubts()
+    warn(editions)
     restore_provided_files()
+
     report = report_to_classroom50 if "CLASSROOM" in os.environ else report_to_github
     tests = run_tests()
-    for doubt in read_doubts():
-        print(f"::warning title=This score may be too low::{doubt}")
-    report(tests)
+    doubts = read_doubts()
+    warn(doubts)
+    report(tests, editions + doubts)
 
 
 if __name__ == "__main__":

@@ -9,8 +9,8 @@ pub fn value(score: &SubmissionScore) -> Value {
     let env_or = |name: &str, default: &str| std::env::var(name).unwrap_or_else(|_| default.to_owned());
     let mut tests = Vec::new();
     // The schema has no place for a remark.
-    if let Some(reasons) = score.open_doubts() {
-        tests.push(json!({"test-name": reasons, "passed": false, "score": 0, "max-score": 0}));
+    if let Some(doubt) = score.doubt_for_student() {
+        tests.push(json!({"test-name": doubt, "passed": false, "score": 0, "max-score": 0}));
     }
     for test in &score.tests {
         tests.push(json!({

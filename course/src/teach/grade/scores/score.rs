@@ -10,6 +10,7 @@ use crate::scoring::failure::{Failure, HEAVY_PRINTING_BYTES};
 use crate::scoring::partial_build::BrokenFile;
 use crate::teach::grade::platform::account::{self, Account, Attachment, StudentKey};
 use crate::teach::grade::platform::points::Points;
+use crate::teach::grade::submission::edition::OtherEdition;
 use crate::teach::starter::regions;
 use course_run::lab::{Part, Test};
 use serde::{Deserialize, Serialize};
@@ -19,8 +20,8 @@ use std::collections::BTreeSet;
 /// machine, those before version 3 have no standard, those before version 4 are never doubtful, those before version 6
 /// have no commit, those before version 7 may have been linked with the unsolved build of an imported lab, those
 /// before version 8 list no tasks without points, and may depend on the user's umask and lint flags, those before
-/// version 9 have no origin, and those before version 10 have no upload check.
-pub const FORMAT: u32 = 10;
+/// version 9 have no origin, those before version 10 have no upload check, and those before version 11 ignore the edition.
+pub const FORMAT: u32 = 11;
 
 /// The first [`FORMAT`] in which the imported labs are certain to be solved.
 pub const FIRST_FORMAT_WITH_SOLVED_IMPORTS: u32 = 7;
@@ -107,6 +108,9 @@ pub const HELD_BACK: &str = "held back";
 pub struct Doubt {
     /// One message for each cause.
     pub reasons: Vec<String>,
+    /// How the upload's edition differs from the course's, if that is one of the causes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edition: Option<OtherEdition>,
     /// A hash of the graded files and the reasons. An acceptance lasts as long as it stays the same.
     pub digest: String,
     /// Whether the instructor has decided to export the score as it is.
@@ -349,11 +353,24 @@ impl SubmissionScore {
 
     /// Returns the text with which the student's own results start if the upload is doubtful.
     pub fn doubt_for_student(&self) -> Option<String> {
-        Some(format!(
-            "This score may be too low: {}. Upload the archive that `cargo course submit {}` writes.",
-            self.open_doubts()?,
-            self.submit_argument()
-        ))
+        Some(format!("This score may be too low: {}. {}", self.open_doubts()?, self.advice_for_student()))
+    }
+
+    /// Returns the sentence that tells the student how to get rid of the doubts about the upload.
+    pub fn advice_for_student(&self) -> String {
+        let archive = format!("the archive that `cargo course submit {}` writes", self.submit_argument());
+        match self.other_edition() {
+            None => format!("Upload {archive}."),
+            Some(OtherEdition::Older) => format!(
+                "Update your workspace with `starter --update` (see \"Get fixes and upgrades\" in its README.md), and then upload {archive}."
+            ),
+            Some(OtherEdition::Newer) => "Ask your instructor to update the grader.".to_owned(),
+        }
+    }
+
+    /// Returns how the upload's edition differs from the course's, if that holds the score back.
+    pub fn other_edition(&self) -> Option<OtherEdition> {
+        self.doubt.as_ref().filter(|doubt| !doubt.is_accepted)?.edition
     }
 
     /// Returns the argument with which `submit` writes the archive for this score, such as `07` or `05:practical`.

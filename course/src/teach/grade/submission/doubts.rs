@@ -1,13 +1,15 @@
 //! Decides whether an upload is **doubtful**: whether its score may be that of other code than the student meant to
 //! hand in.
 //!
-//! A doubt holds the score back, unless the score is full and the file is a stray one in the graded directory.
+//! A doubt holds the score back. A full score lifts those about another [edition], and about a **stray file**: an unused
+//! file inside the lab's directory that is graded.
 //!
 //! Every file that the student has changed must be compiled, or lose to another version by the precedence in
 //! `versions.rs`, or belong to something else than the lab. Names and contents are compared here only to raise a doubt,
 //! and never to choose a file.
 
 use super::earlier_starters;
+use super::edition::{self, OtherEdition};
 use super::loose_files::{Layout, Resemblance, split_upload_number};
 use super::versions::{Merge, Version};
 use crate::scoring::{external, own_files};
@@ -38,8 +40,10 @@ const MAX_NAMESAKES: usize = 16;
 pub struct Doubts {
     /// One message for each cause. It is empty for most uploads.
     pub reasons: Vec<String>,
-    /// Whether there are causes, and each is a **stray file**: an unused file inside the lab's directory that is graded.
-    pub are_only_strays: bool,
+    /// Whether there are causes, and a full score lifts each of them.
+    pub are_lifted_by_full_score: bool,
+    /// How the upload's edition differs from the course's, if it does.
+    pub edition: Option<OtherEdition>,
 }
 
 /// One cause of doubt.
@@ -89,9 +93,20 @@ impl Review<'_> {
             reasons.extend(self.older_program().map(Reason::from));
         }
 
-        let are_only_strays = !reasons.is_empty() && reasons.iter().all(|reason| reason.is_stray);
-        let reasons = reasons.into_iter().take(MAX_REASONS).map(|reason| reason.text).collect();
-        Doubts { reasons, are_only_strays }
+        let are_only_strays = reasons.iter().all(|reason| reason.is_stray);
+        let (edition, edition_reason) = self.other_edition().unzip();
+        let mut texts = Vec::from_iter(edition_reason);
+        texts.extend(reasons.into_iter().map(|reason| reason.text));
+        texts.truncate(MAX_REASONS);
+        Doubts { are_lifted_by_full_score: !texts.is_empty() && are_only_strays, reasons: texts, edition }
+    }
+
+    /// Describes the first of the files that a solution needs which has another edition than the lab.
+    fn other_edition(&self) -> Option<(OtherEdition, String)> {
+        let mut versions = self.needed_files().into_iter().filter_map(|file| self.merge.chosen.get(file));
+        versions.find_map(|version| {
+            edition::compare(version, &self.sources[version.source].found, self.layout.lab)
+        })
     }
 
     /// Whether `path` in a source is inside a lab's directory whose work is graded, and not in a second such directory

@@ -2,6 +2,7 @@
 
 pub(crate) mod doubts;
 pub(crate) mod earlier_starters;
+pub(crate) mod edition;
 pub(crate) mod graded_starter;
 pub(crate) mod loose_files;
 pub(crate) mod submissions;

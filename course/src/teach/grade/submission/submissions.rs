@@ -247,9 +247,11 @@ mod tests {
     use super::*;
     use crate::teach::grade::download::identify::KnownClass;
     use crate::teach::grade::download::{archive, uploads};
+    use crate::teach::grade::submission::edition::OtherEdition::{Newer, Older};
     use crate::tree;
-    use course_run::lab::Folder;
+    use course_run::lab::{FIRST_EDITION, Folder};
     use course_run::workspace::files;
+    use std::num::NonZeroU32;
     use std::path::Path;
 
     const MOODLE: &str = "Ada_11_assignsubmission_file/";
@@ -261,6 +263,11 @@ mod tests {
     /// text [`PROVIDED`].
     /// Each upload is a path, and its text or, for a `.zip`, its entries as `path=text path=text`.
     fn submission(prefix: &str, uploaded: &[(&str, &str)]) -> Submission {
+        submission_in(write_uploads(prefix, uploaded).path())
+    }
+
+    /// Returns a directory with the uploads of a [`submission`].
+    fn write_uploads(prefix: &str, uploaded: &[(&str, &str)]) -> tempfile::TempDir {
         let folder = tempfile::tempdir().unwrap();
         for (name, text) in uploaded {
             let path = folder.path().join(format!("{prefix}{name}"));
@@ -274,15 +281,20 @@ mod tests {
                 .unwrap();
             }
         }
-        submission_in(folder.path())
+        folder
     }
 
     /// Like [`submission`], for the uploads in `folder`.
     fn submission_in(folder: &Path) -> Submission {
+        submission_for_edition(folder, FIRST_EDITION)
+    }
+
+    /// Like [`submission_in`], for this `edition` of the lab.
+    fn submission_for_edition(folder: &Path, edition: NonZeroU32) -> Submission {
         let sheet = "number = 1\ntopic = \"x\"\ntitle = \"\"\nsummary = \"\"\nstudent_files = [\"src/a.rs\", \"src/b.rs\"]\nworlds = []\nexternal_limit = 9\n[[part]]\nid = \"a\"\ntitle = \"\"\nhours = 1\nfiles = [\"src/a.rs\", \"src/b.rs\"]\n";
         let lab = Lab {
             folder: Folder::read(Path::new("01-x")).unwrap(),
-            sheet: course_run::lab::parse(sheet).unwrap(),
+            sheet: course_run::lab::parse(&format!("edition = {edition}\n{sheet}")).unwrap(),
         };
         let mut starter: Tree = lab.student_paths().map(|path| (path, "todo".to_owned().into())).collect();
         for file in ["src/a/given.rs", "src/provided/b.rs"] {
@@ -569,7 +581,7 @@ mod tests {
         let too_large = format!("01-x/src/output.txt={}", "x".repeat(2 << 20));
         for more in ["01-x/src/scratch.rs=2", "01-x/src/b.rs.txt=2", "01-x/old/b.rs=2", &many, &too_large] {
             let doubts = submission("ada_1001_", &[("5_code.zip", &with(more))]).doubts;
-            assert!(doubts.are_only_strays, "{doubts:?}");
+            assert!(doubts.are_lifted_by_full_score, "{doubts:?}");
         }
 
         let stray = with("01-x/src/scratch.rs=2");
@@ -584,7 +596,35 @@ mod tests {
             &[CODE, ("6_code-1.zip", &format!("01-x/src/a.rs=2 01-x/src/b.rs={}", "x".repeat(2 << 20)))],
         ] {
             let doubts = submission("ada_1001_", uploaded).doubts;
-            assert!(!doubts.reasons.is_empty() && !doubts.are_only_strays, "{doubts:?}");
+            assert!(!doubts.reasons.is_empty() && !doubts.are_lifted_by_full_score, "{doubts:?}");
+        }
+    }
+
+    #[test]
+    fn a_file_has_the_edition_of_the_nearest_manifest() {
+        let second = NonZeroU32::new(2).unwrap();
+        let archive = ("code.zip", "01-x/src/a.rs=1 01-x/src/b.rs=1 01-x/lab.toml=edition=2");
+        let code = ("01-x/src/a.rs", "1");
+        let manifest = ("01-x/lab.toml", "edition = 2");
+        for (uploaded, expected) in [
+            (&[archive][..], None),
+            (&[code, manifest], None),
+            (&[("src/a.rs", "1"), ("lab.toml", "edition = 2")], None),
+            (&[("a.rs", "1"), ("lab.toml", "edition = 2")], None),
+            (&[code, ("01-x/lab.toml", "edition = 2\nunknown_key = true")], None),
+            (&[code, ("01-x/lab.toml", "edition = 3")], Some(Newer)),
+            (&[code], Some(Older)),
+            (&[code, ("01-x/lab.toml", "number = 1")], Some(Older)),
+            (&[code, ("01-x/lab.toml", "<<<<<<< HEAD")], Some(Older)),
+            (&[code, ("01-x/lab.toml", "edition = \"two\"")], Some(Older)),
+            (&[code, ("02-y/lab.toml", "edition = 2")], Some(Older)),
+            (&[code, manifest, ("01-x/src/a.rs.new", "todo")], Some(Older)),
+            (&[archive, ("b.rs", "2")], Some(Older)),
+        ] {
+            let doubts = submission_for_edition(write_uploads("ada/", uploaded).path(), second).doubts;
+
+            assert_eq!(doubts.edition, expected, "{uploaded:?}: {doubts:?}");
+            assert_eq!(doubts.are_lifted_by_full_score, expected.is_some(), "{uploaded:?}: {doubts:?}");
         }
     }
 

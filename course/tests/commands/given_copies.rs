@@ -183,7 +183,9 @@ fn submit_writes_an_unverified_archive() {
     }
 
     student.write(".given/01-counter/lab.toml", "damaged");
-    student.course(&["submit", "01"]).expect(2, &[".given/01-counter/lab.toml", "unverified"]);
+    student
+        .course(&["submit", "01"])
+        .expect(0, &["3 of 6 points", ".given/01-counter/lab.toml", "unverified"]);
     assert!(student.path("target/submit/01-counter.zip").is_file());
 }
 

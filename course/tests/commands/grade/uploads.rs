@@ -65,7 +65,8 @@ fn grade_gives_the_archive_of_submit_its_score_under_any_name() {
         ],
     );
     let archive = student.join("target/submit/01-counter.zip");
-    let files = ["DESIGN.md", "counter.rs", "lib.rs", "mine.rs"].map(|file| format!("01-counter/src/{file}"));
+    let files = ["lab.toml", "src/DESIGN.md", "src/counter.rs", "src/lib.rs", "src/mine.rs"]
+        .map(|file| format!("01-counter/{file}"));
     assert_eq!(archived_files(&archive), files);
     // The workspace keeps its own code, and its own build.
     course_in(&student, &["test", "01"]).expect(0, &["6/6"]);
@@ -108,7 +109,10 @@ fn submit_takes_the_modules_of_a_design_that_came_solved() {
         "{}",
         submitted.stdout
     );
-    assert_eq!(archived_files(&student.join("target/submit/01-counter.zip")), [FILE, module]);
+    assert_eq!(
+        archived_files(&student.join("target/submit/01-counter.zip")),
+        ["01-counter/lab.toml", FILE, module]
+    );
 }
 
 #[test]

@@ -53,11 +53,6 @@ pub mod sender;
 pub mod setup;
 pub mod user;
 
-/// A student's `receiver.rs` from the last release imports this module, and would otherwise be graded as unsolved.
-mod deprecated {
-    pub mod receiver {}
-}
-
 // This dependency only selects features, and Cargo would otherwise report it as unused.
 use workspace_hack as _;
 

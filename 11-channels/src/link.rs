@@ -31,15 +31,11 @@ pub fn waits_for_user(attempt: u64) -> bool {
     attempt >= FIRST_ATTEMPT && attempt % 2 == 1
 }
 
-/// Returns the receiver's first answer to a delivery attempt whose message it has buffered.
+/// Returns the receiver's first answer to a delivery attempt whose message it has buffered. The answer is
+/// final unless the sender waits for the receiving application, or the message must still be claimed.
 pub fn accepted(attempt: u64, parcel: &Parcel) -> Answer {
-    if waits_for_user(attempt) {
-        Answer::Pending
-    } else if parcel.claim.is_some() {
-        Answer::Asked
-    } else {
-        Answer::Taken
-    }
+    let is_final = !waits_for_user(attempt) && parcel.claim.is_none();
+    if is_final { Answer::Taken } else { Answer::Pending }
 }
 
 /// An attempt to deliver a message to one receiver, for which the sender has no final answer yet.

@@ -55,9 +55,6 @@ pub enum Answer {
     /// The receiver's node has restarted, so it does not know whether an earlier incarnation took the
     /// message.
     Forgotten,
-    /// The receiver is waiting for the registry to grant it an exactly-once message. This answer is used only
-    /// with older protocol versions, for which the attempt is retransmitted until the final answer arrives.
-    Asked,
     /// The message is buffered. The final answer follows when the receiving application has taken it.
     Pending,
     /// The registry has granted this exactly-once message to another delivery attempt, and it is unknown

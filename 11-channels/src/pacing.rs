@@ -36,10 +36,6 @@ struct Probe {
     /// The latest attempt that was sent before the probe.
     last_attempt: u64,
     is_answered: bool,
-    /// When the probe was first sent, or one of those attempts last arrived.
-    last_progress: Time,
-    /// How long after that the attempts count as lost even without an answer, which older protocol versions never send.
-    timeout: Duration,
 }
 
 /// The state of a link that is being paced.
@@ -61,13 +57,7 @@ pub(crate) struct Pacing {
 
 /// Returns the sizes of the messages on `link` that are not known to have arrived.
 fn sizes_in_transit(link: &Outgoing) -> impl Iterator<Item = usize> {
-    link.flights.values().filter(|flight| !flight.is_held).map(|flight| flight.parcel.body.bytes().len())
-}
-
-/// Returns whether `node` has already confirmed that it has buffered this attempt.
-fn is_held(peer: &Peer, node: NodeId, attempt: u64) -> bool {
-    let Some(link) = peer.outgoing.get(&node) else { return false };
-    link.held.contains_key(&attempt) || link.flights.get(&attempt).is_some_and(|flight| flight.is_held)
+    link.flights.values().map(|flight| flight.parcel.body.bytes().len())
 }
 
 /// Returns how long a slow link is assumed to need for `bytes` bytes.
@@ -88,12 +78,9 @@ impl Pacing {
         if let Message::Receipt { life, attempt, .. } = message
             && Some(*life) == peer.life
             && let Some(probe) = &mut link.probe
+            && probe.number == *attempt
         {
-            if probe.number == *attempt {
-                probe.is_answered = true;
-            } else if *attempt <= probe.last_attempt && !is_held(peer, from, *attempt) {
-                probe.last_progress = ctx.steady();
-            }
+            probe.is_answered = true;
         }
     }
 
@@ -119,10 +106,10 @@ impl Pacing {
                 peer.heard.insert(*node, ctx.now());
             }
 
-            // Once the probe is answered or overdue, the unanswered attempts that preceded it count as lost.
+            // Once the probe is answered, the unanswered attempts that preceded it count as lost.
             let mut last_lost = 0;
             if let Some(probe) = &link.probe
-                && (probe.is_answered || now >= probe.last_progress + probe.timeout)
+                && probe.is_answered
             {
                 last_lost = probe.last_attempt;
                 link.probe = None;
@@ -131,7 +118,7 @@ impl Pacing {
                 if *attempt <= last_lost {
                     // The retransmission is due, as if there had been none so far.
                     flight.sent = flight.since;
-                } else if !flight.is_held {
+                } else {
                     // The retransmission is postponed, as if it had just happened.
                     flight.sent = ctx.now();
                 }
@@ -161,16 +148,7 @@ impl Pacing {
                 Some(probe) => probe,
                 None => {
                     self.last_probe += 1;
-                    let bytes = sizes_in_transit(outgoing).sum();
-                    let suspicions = self.suspicions.get(node).copied().unwrap_or(0);
-                    let timeout = answer_time(bytes, suspicions, &peer.pace);
-                    Probe {
-                        number: self.last_probe,
-                        last_attempt,
-                        is_answered: false,
-                        last_progress: ctx.steady(),
-                        timeout,
-                    }
+                    Probe { number: self.last_probe, last_attempt, is_answered: false }
                 }
             };
             link.probe = Some(probe);

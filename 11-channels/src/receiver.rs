@@ -278,18 +278,11 @@ impl Peer {
         for is_mine in owned {
             let Some(accepted) = self.claimed.pop_front() else { return };
             let Accepted { to, from, life, attempt, .. } = accepted;
-            if !is_mine {
-                self.release(to, accepted.parcel.body.bytes().len(), ctx);
-            }
-            if !waits_for_user(attempt) {
-                // A sender with an older protocol version does not know `Answer::Elsewhere`, so it gets
-                // `Taken` whichever receiver was granted the message.
-                self.finish(from, to, (life, attempt), Answer::Taken);
-            } else if !is_mine {
-                self.finish(from, to, (life, attempt), Answer::Elsewhere);
-            }
             if is_mine {
                 self.offer_to_user(accepted);
+            } else {
+                self.release(to, accepted.parcel.body.bytes().len(), ctx);
+                self.finish(from, to, (life, attempt), Answer::Elsewhere);
             }
         }
     }

@@ -253,14 +253,11 @@ impl Peer {
     ///
     /// | answer | effect |
     /// |---|---|
-    /// | `Pending`, `Asked` | It stays [`pending`](Self::pending). |
+    /// | `Pending` | It stays [`pending`](Self::pending). |
     /// | `Taken` | It is [settled](Self::settle) as `Outcome::Delivered`. |
     /// | `Elsewhere` | It is settled as `Outcome::Unknown`. |
     /// | `Full`, `Closed` | It is [requeued](Self::requeue). |
     /// | `Forgotten` | Its attempt is [abandoned](Self::abandon). |
-    ///
-    /// `Asked` occurs only with an older version of the protocol. It means that the receiver has buffered an
-    /// exactly-once message, and has asked the registry whether it may deliver it.
     ///
     /// Finally, the message's sender is [pumped](Self::pump), because it may have new credit.
     pub(crate) fn answered(
@@ -284,7 +281,7 @@ impl Peer {
         }
 
         match answer {
-            Answer::Pending | Answer::Asked => self.pending(from, attempt, answer, flight),
+            Answer::Pending => self.pending(from, attempt, flight),
             Answer::Taken => self.settle(flight, Outcome::Delivered),
             Answer::Elsewhere => self.settle(flight, Outcome::Unknown),
             Answer::Full | Answer::Closed => self.requeue(flight),
@@ -295,14 +292,10 @@ impl Peer {
     }
 
     /// Records that the receiver has buffered the message, and that the final answer is still to come.
-    fn pending(&mut self, from: NodeId, attempt: u64, answer: Answer, mut flight: Flight) {
+    fn pending(&mut self, from: NodeId, attempt: u64, mut flight: Flight) {
         flight.is_held = true;
         let link = self.outgoing.entry(from).or_default();
-        // A receiver that answers `Asked` runs an older protocol version. It does not know
-        // `Message::Reminder` and repeats its answer only for a retransmission, so the attempt stays in
-        // `flights`.
-        let attempts = if answer == Answer::Asked { &mut link.flights } else { &mut link.held };
-        attempts.insert(attempt, flight);
+        link.held.insert(attempt, flight);
     }
 
     /// Reports a message's outcome to the user, and removes the message from the sender's buffer.

@@ -327,7 +327,6 @@ fn part_b_message_is_sent_again_until_it_is_answered() {
         (Answer::Closed, vec![], true),
         (Answer::Forgotten, unknown.clone(), false),
         (Answer::Elsewhere, unknown, false),
-        (Answer::Asked, vec![], false),
     ] {
         let (mut node, _) = sending(Guarantee::AtMostOnce);
         node.call(send(1, 1));

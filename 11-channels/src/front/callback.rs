@@ -41,8 +41,8 @@ pub(crate) fn check_specific(address: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// Fails if one of the `members` reports that `address` does not lead to `listener`. A member that does not reply, or is
-/// of a version without this check, reports nothing.
+/// Fails if one of the `members` reports that `address` does not lead to `listener`. A member that does not reply
+/// reports nothing.
 pub(crate) async fn check_reachable(
     address: &str,
     listener: &TcpListener,

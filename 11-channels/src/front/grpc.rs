@@ -1,6 +1,7 @@
 //! The gRPC transport between nodes. Provided code.
 //!
 //! ```proto
+//! package channels.v2;
 //! service Channels {
 //!   rpc Bring(stream Envelopes) returns (Nothing); // one node's messages to another, in order
 //!   rpc Fetch(Ask) returns (stream Chunk);         // a large message, as fast as its receiver reads
@@ -9,7 +10,7 @@
 //! }
 //! message Envelopes { repeated Envelope envelopes = 1; }
 //! message Envelope { uint32 from = 1; uint64 id = 2; repeated uint64 clock = 3; bytes message = 4; }
-//! message Ask { uint64 key = 1; bool confirms = 2; }
+//! message Ask { uint64 key = 1; }
 //! message Chunk { bytes bytes = 1; }
 //! message Addresses { repeated string list = 1; repeated Joiner joiners = 2; uint32 from = 3; uint32 voters = 4; }
 //! message Joiner { uint32 id = 1; string address = 2; uint64 version = 3; }
@@ -18,6 +19,9 @@
 //!
 //! Envelopes are streamed without waiting for replies. Those in flight when a connection breaks may be lost.
 //! This module does not retransmit them, because the [links](crate::link) do.
+//!
+//! The package's version rises whenever the encoding of a [`Message`](crate::message::Message) changes. Nodes of different
+//! versions then refuse each other's calls, instead of misreading them.
 
 use crate::front::addresses::{AddressBook, Addresses, Route, SPARE};
 use crate::front::callback::{self, Callback};
@@ -84,9 +88,6 @@ struct Envelope {
 struct Ask {
     #[prost(uint64, tag = "1")]
     key: u64,
-    /// Whether the caller wants an empty chunk after the last one, and confirms it by cancelling the call.
-    #[prost(bool, tag = "2")]
-    confirms: bool,
 }
 
 /// A piece of a large message.
@@ -138,7 +139,7 @@ struct NodeService {
 }
 
 impl NamedService for NodeService {
-    const NAME: &'static str = "channels.Channels";
+    const NAME: &'static str = "channels.v2.Channels";
 }
 
 impl Service<http::Request<Body>> for NodeService {
@@ -154,16 +155,18 @@ impl Service<http::Request<Body>> for NodeService {
         let service = self.clone();
         Box::pin(async move {
             Ok(match request.uri().path() {
-                "/channels.Channels/Bring" => {
+                "/channels.v2.Channels/Bring" => {
                     let mut grpc =
                         Grpc::new(ProstCodec::default()).max_decoding_message_size(MAX_GRPC_MESSAGE_BYTES);
                     grpc.client_streaming(service, request).await
                 }
-                "/channels.Channels/Fetch" => {
+                "/channels.v2.Channels/Fetch" => {
                     Grpc::new(ProstCodec::default()).server_streaming(service, request).await
                 }
-                "/channels.Channels/Nodes" => Grpc::new(ProstCodec::default()).unary(service, request).await,
-                "/channels.Channels/CallBack" => {
+                "/channels.v2.Channels/Nodes" => {
+                    Grpc::new(ProstCodec::default()).unary(service, request).await
+                }
+                "/channels.v2.Channels/CallBack" => {
                     Grpc::new(ProstCodec::default()).unary(CallbackService, request).await
                 }
                 _ => Status::unimplemented(
@@ -215,8 +218,7 @@ impl ServerStreamingService<Ask> for NodeService {
     type Future = std::future::Ready<Result<Response<Source>, Status>>;
 
     fn call(&mut self, request: Request<Ask>) -> Self::Future {
-        let Ask { key, confirms } = request.into_inner();
-        ready(match self.long.take(key, confirms) {
+        ready(match self.long.take(request.get_ref().key) {
             Some(source) => Ok(Response::new(source)),
             None => Err(Status::not_found(
                 "the message was already fetched or withdrawn, or its sender has restarted",
@@ -364,8 +366,6 @@ fn describe_failure(to: NodeId, reply: &Result<Addresses, Status>, book: &Addres
             Some(format!("n{} has that address", theirs.from.saturating_add(1)))
         }
         Ok(_) => None,
-        // A listed node may run a version that has no method `Nodes`.
-        Err(status) if status.code() == Code::Unimplemented && !book.is_spare(to) => None,
         Err(status) => Some(root_cause(status)),
     }
 }
@@ -470,10 +470,7 @@ pub(crate) async fn fetch(connection: Channel, key: u64) -> Result<Streaming<Chu
     let mut grpc = tonic::client::Grpc::new(connection);
     grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
     let codec = ProstCodec::<Ask, Chunk>::default();
-    Ok(grpc
-        .server_streaming(Request::new(Ask { key, confirms: true }), path("Fetch"), codec)
-        .await?
-        .into_inner())
+    Ok(grpc.server_streaming(Request::new(Ask { key }), path("Fetch"), codec).await?.into_inner())
 }
 
 /// Sends this node's addresses to another node, and learns and returns that node's.
@@ -517,6 +514,12 @@ where
 
 /// Returns the most specific reason for a failed call, such as `Connection refused`.
 pub(crate) fn root_cause(status: &Status) -> String {
+    if status.code() == Code::Unimplemented {
+        return format!(
+            "it lacks the service {}, so it is another program or runs another release",
+            NodeService::NAME
+        );
+    }
     let causes = std::iter::successors(status.source(), |cause| Error::source(*cause));
     causes.last().map_or_else(|| status.message().to_string(), ToString::to_string)
 }

@@ -82,9 +82,9 @@ impl Offers {
     /// Starts streaming the large message that was registered under `key`. Returns `None` if the key is
     /// unknown or the message was already fetched.
     ///
-    /// If the receiver `confirms`, the stream ends with an empty chunk, and stays open until the receiver drops it. Only
-    /// that shows that the bytes have left this node's buffers.
-    pub(crate) fn take(&self, key: u64, confirms: bool) -> Option<Source> {
+    /// The stream ends with an empty chunk, and stays open until the receiver drops it. Only that shows that the bytes
+    /// have left this node's buffers.
+    pub(crate) fn take(&self, key: u64) -> Option<Source> {
         let mut offered = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let reader = offered.readers.remove(&key)?;
         let running = offered.fetches.subscribe();
@@ -93,36 +93,30 @@ impl Offers {
         tokio::spawn(async move {
             let _running = running;
             tokio::select! {
-                () = send_chunks(reader, &chunks, confirms) => chunks.closed().await,
+                () = send_chunks(reader, &chunks) => chunks.closed().await,
                 () = chunks.closed() => {}
             }
         });
 
-        // If the task stops without marking the end, the message is incomplete.
-        let incomplete = Some(Err(Status::aborted("the sender stopped before the end of the message")));
-        Some(Box::pin(
-            ReceiverStream::new(source).chain(tokio_stream::once(incomplete)).map_while(|chunk| chunk),
-        ))
+        // The task ends before the receiver has dropped the stream only if it has failed or this node has stopped.
+        let incomplete = Err(Status::aborted("the sender stopped before the end of the message"));
+        Some(Box::pin(ReceiverStream::new(source).chain(tokio_stream::once(incomplete))))
     }
 }
 
-/// Sends the bytes of `reader` to `chunks`, followed by an error if a read fails. Their end is marked by an empty chunk
-/// if the receiver `confirms`, and otherwise by `None`. Stops early if the channel closes.
+/// Sends the bytes of `reader` to `chunks`, followed by an empty chunk, or by an error if a read fails. Stops early if
+/// the channel closes.
 async fn send_chunks(
     mut reader: Box<dyn AsyncRead + Send + Unpin>,
-    chunks: &mpsc::Sender<Option<Result<Chunk, Status>>>,
-    confirms: bool,
+    chunks: &mpsc::Sender<Result<Chunk, Status>>,
 ) {
     loop {
         let mut bytes = BytesMut::with_capacity(CHUNK_BYTES);
         let chunk = match reader.read_buf(&mut bytes).await {
-            Ok(0) if !confirms => None,
-            Ok(_) => Some(Ok(Chunk { bytes: bytes.freeze() })),
-            Err(error) => {
-                Some(Err(Status::data_loss(format!("the sender cannot read the message: {error}"))))
-            }
+            Ok(_) => Ok(Chunk { bytes: bytes.freeze() }),
+            Err(error) => Err(Status::data_loss(format!("the sender cannot read the message: {error}"))),
         };
-        let is_last = !matches!(&chunk, Some(Ok(chunk)) if !chunk.bytes.is_empty());
+        let is_last = !matches!(&chunk, Ok(chunk) if !chunk.bytes.is_empty());
         let sent = chunks.send(chunk).await;
         if sent.is_err() || is_last {
             return;

@@ -6,6 +6,7 @@ mod harness;
 mod applications;
 mod joining;
 mod limits;
+mod other_version;
 mod overload;
 mod program;
 mod registrar;

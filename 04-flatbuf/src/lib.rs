@@ -60,10 +60,5 @@ pub mod topic;
 #[forbid(unsafe_code)]
 pub mod wire;
 
-/// A student's `gate.rs` from the last release imports this module, and would otherwise be graded as unsolved.
-mod deprecated {
-    pub mod gate {}
-}
-
 // This dependency only selects features, and Cargo would otherwise report it as unused.
 use workspace_hack as _;

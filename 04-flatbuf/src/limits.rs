@@ -101,7 +101,7 @@ pub enum Refusal {
     },
     /// A vtable is shorter than its own header, which no valid writer produces.
     #[error(
-        "a vtable has {length} bytes, expected at least {SHORTEST_VTABLE}; the buffer may be all zeros, or size-prefixed (flatc --size-prefixed), in which case remove its first 4 bytes"
+        "a vtable has {length} bytes, expected at least {SHORTEST_VTABLE}; the buffer may be all zeros or size-prefixed"
     )]
     Vtable {
         /// The size that the vtable declares, in bytes.

@@ -117,6 +117,16 @@ impl<S: StateMachine> ClientTable<S> {
         self.answered.remove(&oldest);
     }
 
+    /// Returns whether a further client would evict one.
+    pub(crate) fn is_full(&self) -> bool {
+        self.answered.len() >= MAX_CLIENTS
+    }
+
+    /// Returns the number of the latest executed request of `client`.
+    pub(crate) fn latest_executed(&self, client: ClientId) -> Option<u64> {
+        self.answered.get(&client).map(|(number, _)| *number)
+    }
+
     /// Drops the oldest results until the others fit in [`MAX_BYTES`].
     fn limit_bytes(&mut self) {
         while self.bytes.0 > MAX_BYTES

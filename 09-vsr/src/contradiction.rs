@@ -9,24 +9,20 @@
 //! The paper's messages leave out the operations that the receiver already has. Servers include some of them, so that
 //! there is something to compare.
 
-use crate::client_table::ClientTable;
 use crate::log::Log;
-use crate::message::{Answer, ClientId, Message, Request};
+use crate::message::{Message, Request};
 use crate::node::Ctx;
 use crate::replica::Replica;
 use crate::view::View;
 use simnet::local::cluster::stop_contradicted;
 use simnet::{NodeId, StateMachine, Time};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The storage record that holds [`Committed::op`] and [`Committed::view`].
 const COMMITTED: &str = "committed";
 /// The shortest time between two syncs that are only for that record. It usually shares the sync of the next request.
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
-/// A client table with this many clients may have evicted others, so it proves nothing.
-const FULL_TABLE: usize = 10_000;
 
 /// The operations that a server has executed. It stores this, because after a restart, its commit-number is that of its
 /// checkpoint.
@@ -155,13 +151,13 @@ impl<S: StateMachine> Replica<S> {
     fn check_common_part(&self, view: View, log: &Log<S>) {
         self.check_requests(view, log.start(), log.requests_after(log.start()));
         let Some(checkpoint) = log.checkpoint() else { return };
-        let latest = latest_requests(&checkpoint.clients);
-        if latest.len() >= FULL_TABLE {
+        // A full table may have evicted a client whose request was executed.
+        if checkpoint.clients.is_full() {
             return;
         }
         for op in self.log.start() + 1..=self.last_committed().min(checkpoint.op) {
             if let Some(own) = self.log.get(op)
-                && latest.get(&own.client).is_none_or(|(number, _)| *number < own.number)
+                && checkpoint.clients.latest_executed(own.client).is_none_or(|number| number < own.number)
             {
                 self.stop_at(view, op);
             }
@@ -187,11 +183,4 @@ impl<S: StateMachine> Replica<S> {
             self.last_committed()
         ))
     }
-}
-
-/// Returns the number and the result of each client's latest executed request. The table's fields are private to a
-/// student's file, so this reads them from its stored format, which begins with them.
-fn latest_requests<S: StateMachine>(table: &ClientTable<S>) -> BTreeMap<ClientId, (u64, Answer<S>)> {
-    let bytes = postcard::to_vec(table).expect("a client table is serializable");
-    postcard::from_bytes(&bytes).expect("a client table begins with its results")
 }

@@ -23,6 +23,11 @@ impl Directory {
         &self.placement
     }
 
+    /// Replaces the placement. Only provided code calls this, to cancel a move.
+    pub(crate) fn set_placement(&mut self, placement: Placement) {
+        self.placement = placement;
+    }
+
     /// Executes `command`. The response is a timestamp, the resulting placement, or a refusal.
     pub fn apply(&mut self, command: DirectoryCommand) -> Response {
         if let DirectoryCommand::Timestamps(count) = command {

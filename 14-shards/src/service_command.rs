@@ -124,9 +124,5 @@ fn cancel_move(directory: &mut Directory, shard: ShardId, epoch: Epoch) {
     assignment.epoch += 1;
     assignment.destination = None;
     placement.version += 1;
-
-    // The field is private to `directory.rs`, which belongs to the student and has no method that sets it.
-    let mut fields = serde_json::to_value(&*directory).expect("a directory is serializable");
-    fields["placement"] = serde_json::json!(placement);
-    *directory = serde_json::from_value(fields).expect("only the placement has changed");
+    directory.set_placement(placement);
 }

@@ -129,8 +129,7 @@ pub struct ParticipantArgs {
     #[arg(long, value_parser = parse_seed, default_value_t = DEFAULT_SEED)]
     seed: u64,
     /// The timeout for connecting to a program that is not running yet
-    // Users keep the `commands` files of `cargo course topo`, and those of the last release have `--patience`.
-    #[arg(long, alias = "patience", default_value = "5s", value_name = "SECONDS", value_parser = duration_flag::seconds)]
+    #[arg(long, default_value = "5s", value_name = "SECONDS", value_parser = duration_flag::seconds)]
     timeout: Duration,
     #[command(flatten)]
     common: Common,

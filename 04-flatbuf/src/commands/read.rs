@@ -55,14 +55,13 @@ fn describe(bytes: &[u8], limits: &Limits, by_hand: bool) -> Result<String> {
         if by_hand {
             warn("warning: ignoring --by-hand, because the buffer is a `Station.Message`");
         }
-        let message =
-            station::read::read(bytes, limits).map_err(|why| anyhow!(size_prefix::describe(why)))?;
+        let message = station::read::read(bytes, limits)?;
         Ok(format!("{message:#?}"))
     } else if by_hand {
         let view = wire::reader::Topic::read(bytes)?;
         Ok(view.to_sample().to_string())
     } else {
-        let view = topic::read::read(bytes, limits).map_err(|why| anyhow!(size_prefix::describe(why)))?;
+        let view = topic::read::read(bytes, limits)?;
         Ok(topic::read::to_sample(&view).to_string())
     }
 }

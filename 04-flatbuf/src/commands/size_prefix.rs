@@ -3,7 +3,6 @@
 //! The writer counts the prefix when it aligns a value, so removing the prefix would misalign the values of 8 bytes.
 
 use flatbuf::anatomy::{Anatomy, Span};
-use flatbuf::limits::Refusal;
 
 /// The size of the prefix, of the root offset, and of a file identifier.
 const WORD_BYTES: usize = 4;
@@ -33,14 +32,4 @@ pub fn restore(anatomy: &mut Anatomy, length: usize) {
     }
     let text = format!("size prefix: {} bytes follow", length - WORD_BYTES);
     anatomy.spans.insert(0, Span { at: 0, length: WORD_BYTES, text });
-}
-
-/// Describes `refusal` without its advice to remove a size prefix. That advice is in `limits.rs`, a student's file.
-pub fn describe(refusal: Refusal) -> String {
-    match refusal {
-        Refusal::Vtable { length } => format!(
-            "a vtable has {length} bytes, expected at least 4; the buffer may be all zeros or size-prefixed"
-        ),
-        refusal => refusal.to_string(),
-    }
 }

@@ -1,13 +1,12 @@
 //! `flatbuf subscribe`: receives samples and reads each in place, until the END marker arrives. Provided code.
 
 use super::latencies::Latencies;
-use super::size_prefix;
 use super::terminal::{PORT, now};
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use clap::Args;
 use flatbuf::limits::{Limits, Refusal};
 use flatbuf::pubsub::stream::{Heard, counted};
-use flatbuf::pubsub::subscriber::{MOST_REFUSED, SubscribeError, Subscriber, Told};
+use flatbuf::pubsub::subscriber::{Subscriber, Told};
 use flatbuf::topic::Topic;
 use metrics::{Drain, FileSink, Options, Percentiles, Point, Recorder, Unstarted};
 use simnet::delay::Micros;
@@ -109,7 +108,7 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
             Told::Refused(why @ Refusal::TooLong { .. }) => {
                 print_line(format_args!("rejected: {why}; next: raise --max-bytes"));
             }
-            Told::Refused(why) => print_line(format_args!("rejected: {}", size_prefix::describe(why))),
+            Told::Refused(why) => print_line(format_args!("rejected: {why}")),
         };
         let following = async {
             Ok(tokio::select! {
@@ -136,12 +135,6 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
             if !summary.is_complete() {
                 status = ExitCode::from(INVARIANT_VIOLATED);
             }
-        }
-        if let Err(SubscribeError::Nonsense(why @ Refusal::Vtable { .. })) = result {
-            bail!(
-                "rejected {MOST_REFUSED} consecutive messages, the last because {}; next: check the publisher's address",
-                size_prefix::describe(why)
-            );
         }
         result?;
         if subscriber.stream.received == 0 && subscriber.stream.refused > 0 {

@@ -19,6 +19,12 @@ use std::hash::Hash;
 use std::ops::Range;
 use std::time::Duration;
 
+mod layer;
+mod monitor;
+
+pub use layer::carry;
+pub use monitor::Carried;
+
 /// A message with its sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Numbered<M> {
@@ -98,184 +104,6 @@ impl<P: Process> InOrder<P> {
     pub fn process(&self) -> &P {
         &self.process
     }
-
-    /// Runs a handler of the wrapped process and forwards its effects, adding a sequence number to each
-    /// message.
-    fn run_handler(
-        &mut self,
-        ctx: &mut Context<'_, Self>,
-        handler: impl FnOnce(&mut P, &mut Context<'_, P>),
-    ) {
-        let me = ctx.me();
-        let now = ctx.now();
-        let mut contents = Contents::default();
-        let mut effects = Vec::<EffectOf<P>>::new();
-        let mut random = NodeRandom(ctx);
-        let mut inner = Context::new(me, now, &mut random, &mut contents, &mut effects);
-        handler(&mut self.process, &mut inner);
-
-        for effect in effects {
-            match effect {
-                Effect::Send { to, message } => {
-                    let sent = self.sent.entry(to).or_default();
-                    ctx.send(to, Numbered { number: *sent, message });
-                    *sent += 1;
-                }
-                Effect::SetTimer { timer, after_us } => {
-                    ctx.set_timer(timer, Duration::from_micros(after_us));
-                }
-                Effect::CancelTimer(timer) => ctx.cancel_timer(timer),
-                Effect::Output(output) => ctx.output(output),
-                Effect::Note(note) => ctx.note(note),
-                Effect::Write(_) | Effect::Sync => {
-                    panic!("a process wrapped in `InOrder` cannot use storage")
-                }
-            }
-        }
-    }
-}
-
-/// Gives the wrapped process access to the node's random numbers.
-struct NodeRandom<'a, 'b, P: Process>(&'a mut Context<'b, P>);
-
-impl<P: Process> RandomSource for NodeRandom<'_, '_, P> {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0.random(bound)
-    }
-
-    fn duration(&mut self, range: Range<Duration>) -> Duration {
-        self.0.random_duration(range)
-    }
-}
-
-impl<P: Process> Process for InOrder<P> {
-    type Message = Numbered<P::Message>;
-    type Timer = P::Timer;
-    type Output = P::Output;
-
-    fn start(&mut self, ctx: &mut Context<'_, Self>) {
-        self.run_handler(ctx, |process, ctx| process.start(ctx));
-    }
-
-    fn receive(&mut self, from: NodeId, message: Self::Message, ctx: &mut Context<'_, Self>) {
-        let ready = self.incoming.entry(from).or_default().arrived(message.number, message.message);
-        for message in ready {
-            self.run_handler(ctx, |process, ctx| process.receive(from, message, ctx));
-        }
-    }
-
-    fn alarm(&mut self, timer: P::Timer, ctx: &mut Context<'_, Self>) {
-        self.run_handler(ctx, |process, ctx| process.alarm(timer, ctx));
-    }
-}
-
-impl<P: Observe> Observe for InOrder<P> {
-    type View = P::View;
-
-    fn view(&self) -> P::View {
-        self.process.view()
-    }
-
-    fn waits_for(&self, names: &Names) -> Option<String> {
-        let inner = self.process.waits_for(names);
-        let waiting: usize = self.incoming.values().map(Incoming::waiting).sum();
-        if waiting == 0 {
-            return inner;
-        }
-        let missing = format!("a missing message (buffered out of order: {waiting})");
-        match inner {
-            Some(inner) => Some(format!("{inner}; its FIFO layer waits for {missing}")),
-            None => Some(missing),
-        }
-    }
-}
-
-/// The monitor's own reorder buffer for one link. It does not use [`Incoming`], which is the code under test.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Arrived<M> {
-    next: u64,
-    early: BTreeMap<u64, M>,
-}
-
-/// Adapts a monitor of `P` to a cluster of [`InOrder<P>`].
-///
-/// The inner monitor sees the messages without their sequence numbers. A message counts as delivered once it
-/// and all earlier messages on its link have arrived, which is when the layer must deliver it.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Carried<P: Process, R> {
-    rules: R,
-    arrived: BTreeMap<(NodeId, NodeId), Arrived<P::Message>>,
-}
-
-impl<P: Process, R: Monitor<P>> Carried<P, R> {
-    /// Wraps the monitor `rules`.
-    pub fn new(rules: R) -> Self {
-        Carried { rules, arrived: BTreeMap::new() }
-    }
-}
-
-impl<P: Process, R: Monitor<P>> Monitor<InOrder<P>> for Carried<P, R> {
-    fn check(
-        &mut self,
-        at: Time,
-        event: &MonitorEvent<'_, InOrder<P>>,
-        nodes: &dyn Nodes<InOrder<P>>,
-        coverage: &mut Coverage,
-    ) -> Result<(), Violation> {
-        let event = match *event {
-            MonitorEvent::Sent { from, to, message } => {
-                MonitorEvent::Sent { from, to, message: &message.message }
-            }
-            MonitorEvent::Output { node, output } => MonitorEvent::Output { node, output },
-            MonitorEvent::Handled { node } => MonitorEvent::Handled { node },
-            MonitorEvent::Crashed { node } => MonitorEvent::Crashed { node },
-            MonitorEvent::Restarted { node } => MonitorEvent::Restarted { node },
-            MonitorEvent::Delivered { from, to, message: Numbered { number, message } } => {
-                let link = self.arrived.entry((from, to));
-                let link = link.or_insert_with(|| Arrived { next: 0, early: BTreeMap::new() });
-                if *number >= link.next {
-                    link.early.insert(*number, message.clone());
-                }
-                while let Some(message) = link.early.remove(&link.next) {
-                    link.next += 1;
-                    let delivered = MonitorEvent::Delivered { from, to, message: &message };
-                    self.rules.check(at, &delivered, &Inner(nodes), coverage)?;
-                }
-                return Ok(());
-            }
-        };
-        self.rules.check(at, &event, &Inner(nodes), coverage)
-    }
-}
-
-/// Exposes the wrapped processes to the inner monitor.
-struct Inner<'a, P: Process>(&'a dyn Nodes<InOrder<P>>);
-
-impl<P: Process> Nodes<P> for Inner<'_, P> {
-    fn process(&self, node: NodeId) -> Option<&P> {
-        self.0.process(node).map(InOrder::process)
-    }
-
-    fn name(&self, node: NodeId) -> &str {
-        self.0.name(node)
-    }
-
-    fn count(&self) -> usize {
-        self.0.count()
-    }
-}
-
-/// Returns a copy of `cluster` in which every process is wrapped in [`InOrder`].
-pub fn carry<P: Process>(cluster: &Cluster<P>) -> Cluster<InOrder<P>> {
-    let mut wrapped = Cluster::new();
-    for (index, name) in cluster.names().enumerate() {
-        let id = NodeId(index as u32);
-        let nodes = cluster.clone();
-        wrapped.node(name.clone(), move || {
-            InOrder::new(nodes.build(id).expect("every node should have a process"))
-        });
-    }
-    wrapped
 }
 
 /// Restricts a storm (a run with random faults) to the faults that [`InOrder`] tolerates: messages may be

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Checks that students lose neither points nor work when the course is upgraded from `.ci/last-release`.
 
-    last_release.py grade [LAB…]     `grade` gives full points to that release's solution of each lab
+    last_release.py grade [LAB…]     `grade` gives full points to that release's solution of each lab. If the
+                                     edition has risen, it holds that back until `starter --update`
     last_release.py update [LAB…]    `starter --update` keeps a student's code, during and after each part
 
 The release's own tool generates the students' files. The script needs Python 3.11 and Linux namespaces.
@@ -18,10 +19,21 @@ from collections import Counter
 from pathlib import Path
 
 from finished_paths import LABS, ROOT, Failure, Lab, Report, read_toml, run
-from real_grading import empty_path, grade, points_of
+from real_grading import course, empty_path, grade, points_of
 
 COMMIT = (ROOT / ".ci" / "last-release").read_text(encoding="utf-8").strip()
 RELEASE = ROOT / "target" / "last-release" / COMMIT
+BUILDS = RELEASE.with_name("workspace-builds")
+# The exit status of `grade` if a score is held back.
+NOT_GRADED_STATUS = 3
+
+# The edits that UPGRADING.md demands of a student after an update: the old and the new text, by file.
+UPGRADE_STEPS = {
+    "11-channels/src/sender.rs": (
+        "Answer::Pending | Answer::Asked => self.pending(from, attempt, answer, flight)",
+        "Answer::Pending => self.pending(from, attempt, flight)",
+    ),
+}
 
 # The text of each Rust file under a lab's `src/`, by its path in the lab.
 Sources = dict[Path, str]
@@ -57,12 +69,62 @@ def sources_in(workspace: Path, lab: Lab) -> Sources:
     return {file.relative_to(directory): file.read_text(encoding="utf-8") for file in files}
 
 
-def check_points(lab: Lab) -> None:
-    """Grades the release's solution as a student's upload."""
-    solved = released_starter(lab, "released", released_parts(lab)[-1])
-    uploads = empty_path("uploads")
-    shutil.copytree(solved / lab.directory, uploads / "released" / lab.directory)
+def has_new_edition(lab: Lab) -> bool:
+    """Returns whether the lab's edition has risen since the release."""
+    released = read_toml(RELEASE / lab.directory / "lab.toml")
+    return lab.config.get("edition", 1) > released.get("edition", 1)
 
+
+def workspace_with(lab: Lab, work: Sources) -> Path:
+    """Returns a workspace of the release in which a student has written `work`."""
+    workspace = released_starter(lab, "released")
+    for file, text in work.items():
+        (workspace / lab.directory / file).parent.mkdir(parents=True, exist_ok=True)
+        (workspace / lab.directory / file).write_text(text, encoding="utf-8")
+
+    # An update builds the student's code, so all workspaces share one directory for that.
+    shutil.rmtree(workspace / "target", ignore_errors=True)
+    BUILDS.mkdir(parents=True, exist_ok=True)
+    (workspace / "target").symlink_to(BUILDS)
+    return workspace
+
+
+def upload(workspace: Path, lab: Lab) -> Path:
+    """Returns a directory of uploads whose only student, `released`, has the lab of `workspace`."""
+    uploads = empty_path("uploads")
+    shutil.copytree(workspace / lab.directory, uploads / "released" / lab.directory)
+    return uploads
+
+
+def check_held_back(uploads: Path, lab: Lab) -> None:
+    """Checks that `grade` exports no score, and has a sentence for the student."""
+    command = ["cargo", "course", "grade", str(uploads), "--lab", lab.number]
+    result = run(shlex.join([*command, "--out", str(empty_path("held-back"))]), ROOT)
+    if result.status != NOT_GRADED_STATUS or "Update your workspace" not in result.output:
+        raise result.failure("an upload that is held back, or else the release's edition in lab.toml")
+
+
+def update_solution(workspace: Path, lab: Lab) -> None:
+    """Updates a solved workspace, which must compile unless the student has an upgrade step to take."""
+    update = course("starter", workspace, "--update")
+    files = [file for file in UPGRADE_STEPS if file.startswith(lab.directory)]
+    if ("does not compile" in update.output) != bool(files):
+        raise update.failure("a compile error" if files else "a workspace that compiles")
+
+    for file in files:
+        text = (workspace / file).read_text(encoding="utf-8")
+        (workspace / file).write_text(text.replace(*UPGRADE_STEPS[file]), encoding="utf-8")
+
+
+def check_points(lab: Lab) -> None:
+    """Grades the release's solution as a student's upload, after an update if the lab's edition has risen."""
+    workspace = released_starter(lab, "released", released_parts(lab)[-1])
+    if has_new_edition(lab):
+        check_held_back(upload(workspace, lab), lab)
+        workspace = workspace_with(lab, sources_in(workspace, lab))
+        update_solution(workspace, lab)
+
+    uploads = upload(workspace, lab)
     points = grade(uploads, lab.number)
     if points != {"released": points_of(set(lab.parts))}:
         raise Failure(f"got {points}")
@@ -104,11 +166,8 @@ def check_update(lab: Lab, work: Sources) -> None:
 
     The solution of a whole-file task replaces its stub, so a changed stub is saved beside it.
     """
-    workspace = released_starter(lab, "released")
-    given = sources_in(workspace, lab)
-    for file, text in work.items():
-        (workspace / lab.directory / file).parent.mkdir(parents=True, exist_ok=True)
-        (workspace / lab.directory / file).write_text(text, encoding="utf-8")
+    workspace = workspace_with(lab, work)
+    given = sources_in(workspace / ".given", lab)
 
     result = run(shlex.join(["cargo", "course", "starter", str(workspace), "--update"]), ROOT)
     result.expect()

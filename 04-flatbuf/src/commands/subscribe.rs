@@ -2,11 +2,11 @@
 
 use super::latencies::Latencies;
 use super::terminal::{PORT, now};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::Args;
 use flatbuf::limits::{Limits, Refusal};
 use flatbuf::pubsub::stream::{Heard, counted};
-use flatbuf::pubsub::subscriber::{Subscriber, Told};
+use flatbuf::pubsub::subscriber::{MOST_REFUSED, SubscribeError, Subscriber, Told};
 use flatbuf::topic::Topic;
 use metrics::{Drain, FileSink, Options, Percentiles, Point, Recorder, Unstarted};
 use simnet::delay::Micros;
@@ -135,6 +135,12 @@ pub fn subscribe(arguments: &Arguments) -> Result<ExitCode> {
             if !summary.is_complete() {
                 status = ExitCode::from(INVARIANT_VIOLATED);
             }
+        }
+        // The error's own advice includes `--max-bytes`, which cannot help with an invalid vtable.
+        if let Err(SubscribeError::Nonsense(why @ Refusal::Vtable { .. })) = result {
+            bail!(
+                "rejected {MOST_REFUSED} consecutive messages, the last because {why}; next: check the publisher's address"
+            );
         }
         result?;
         if subscriber.stream.received == 0 && subscriber.stream.refused > 0 {

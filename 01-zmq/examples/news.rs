@@ -11,7 +11,7 @@ use std::time::Duration;
 use zmq::joiner::{publisher::Publisher, subscriber::Subscriber};
 
 /// The limit of every wait, and therefore the longest outage that the subscriber survives.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 #[tokio::main]
 async fn main() -> Result<()> {

@@ -254,6 +254,7 @@ pub fn listen_ipc(path: &Path) -> io::Result<UnixListener> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use std::io::{Read, Write};
     use zeromq::{PullSocket, PushSocket};
 
@@ -318,7 +319,7 @@ mod tests {
         let unused = taken.local_addr().unwrap().to_string();
         let begun = tokio::time::Instant::now();
         let error = connect(&mut PushSocket::with_options(options), &unused, timeout).await.unwrap_err();
-        assert!(matches!(error, EndpointError::Unreachable(..)), "{error}");
+        assert_matches!(error, EndpointError::Unreachable(..), "{error}");
         assert!(begun.elapsed() >= timeout, "it gave up after {:?}", begun.elapsed());
     }
 
@@ -333,7 +334,7 @@ mod tests {
         assert!(error.to_string().ends_with("does the address belong to this machine?"), "{error}");
         first.close().await;
         let error = connect(&mut PushSocket::new(), &at, Duration::from_millis(20)).await.unwrap_err();
-        assert!(matches!(error, EndpointError::Unreachable(..)), "{error}");
+        assert_matches!(error, EndpointError::Unreachable(..), "{error}");
     }
 
     /// Accepts a connection, reads `read` bytes, sends `reply`, and disconnects.
@@ -372,6 +373,6 @@ mod tests {
         let mut first = PullSocket::new();
         let at = bind(&mut first, "tcp://127.0.0.1:0").await.unwrap();
         let error = connect(&mut PullSocket::new(), &at, Duration::from_secs(5)).await.unwrap_err();
-        assert!(matches!(error, EndpointError::Stranger(..)), "{error}");
+        assert_matches!(error, EndpointError::Stranger(..), "{error}");
     }
 }

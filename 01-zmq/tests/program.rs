@@ -120,7 +120,11 @@ fn samples_behind_a_loss_keep_their_start_and_their_latency() {
     let run = Logged::of(env!("CARGO_BIN_EXE_zmq"), experiment, false);
 
     assert_eq!((run.count("ok"), run.count("failed")), (150, 100));
-    assert!(run.rows.windows(2).all(|pair| pair[1].start_us - pair[0].start_us == 20_000), "{:?}", run.rows);
+    assert!(
+        run.rows.array_windows().all(|[first, second]| second.start_us - first.start_us == 20_000),
+        "{:?}",
+        run.rows
+    );
     assert_eq!(run.count_if(|row| row.latency_us == Some(8_000)), 150);
     // The subscriber delivers nothing from the first loss until it gives up, after the last sample.
     let first_loss = run.rows.iter().find(|row| row.outcome == "failed").unwrap();

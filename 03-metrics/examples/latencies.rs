@@ -35,7 +35,7 @@ async fn main() -> Result<()> {
     }
 
     // A database may need 20 s to persist a point. With a shorter timeout, the next run would send it again.
-    let summary = drain.finish(Duration::from_secs(60));
+    let summary = drain.finish(Duration::from_mins(1));
     ensure!(summary.is_complete(), "{summary}");
     println!("{summary}");
     Ok(())

@@ -129,7 +129,7 @@ impl Inner {
 /// let sent = recorder.counter("sent", &[("topic", "humidity")])?;
 /// sent.add(1);
 /// recorder.point(Point::new("delivery").tag("topic", "humidity").field("seq", 1_u64));
-/// let summary = drain.finish(Duration::from_secs(60));
+/// let summary = drain.finish(Duration::from_mins(1));
 /// assert_eq!((summary.written, summary.dropped), (2, 0));
 /// # Ok::<(), metrics::recorder::MeterError>(())
 /// ```

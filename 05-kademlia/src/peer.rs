@@ -52,7 +52,7 @@ impl Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        let hour = Duration::from_secs(3600);
+        let hour = Duration::from_hours(1);
         Settings {
             k: 20,
             alpha: 3,

@@ -24,7 +24,7 @@ use std::time::Duration;
 /// The number of bootstrap nodes. They start first, and churn never removes them.
 const BOOTSTRAP_NODES: u32 = 3;
 
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// The `[roles]` table of an experiment file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

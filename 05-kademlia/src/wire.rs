@@ -31,7 +31,7 @@ const REPLY: u8 = 1;
 const MAX_DEPTH: usize = 8;
 
 /// The TTL given to every received value, because the wire format has no TTL field.
-const DEFAULT_TTL: Duration = Duration::from_secs(24 * 3600);
+const DEFAULT_TTL: Duration = Duration::from_hours(24);
 
 /// A decoded datagram.
 #[derive(Clone, Debug, PartialEq, Eq)]

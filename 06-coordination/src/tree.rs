@@ -456,7 +456,7 @@ impl Tree {
     /// If `path` is `/zookeeper/quota/SUBTREE/zookeeper_stats`, returns its data: the number of znodes and of
     /// data bytes in that subtree. They are counted on every call.
     pub fn quota_statistics(&self, path: &str) -> Option<String> {
-        let path = path.strip_prefix("/zookeeper/quota")?.strip_suffix("/zookeeper_stats")?;
+        let path = path.strip_circumfix("/zookeeper/quota", "/zookeeper_stats")?;
         let mut count = 0;
         let mut bytes = 0;
         for node in self.nodes.get(path).into_iter().chain(self.nodes.below(path)) {

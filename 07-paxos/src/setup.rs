@@ -59,7 +59,7 @@ fn random_roles(random: &mut Random, storms: Storms) -> Roles {
     let timeouts = Timeouts {
         resend: ms(*random.pick(&[3, 8, 20, 60, 200])),
         back_off: ms(*random.pick(&[1, 5, 20])),
-        ask: if storms == Storms::ThenCalm { ms(150) } else { Duration::from_secs(3600) },
+        ask: if storms == Storms::ThenCalm { ms(150) } else { Duration::from_hours(1) },
         retry: ms(*random.pick(&[15, 60, 250])),
     };
     let acceptors = *random.pick(&[3, 3, 3, 5, 5, 4, 2, 1]);

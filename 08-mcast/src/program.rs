@@ -13,7 +13,6 @@ use simnet::local::child::Signals;
 use simnet::report::{UNDECIDED, print_line, wall_clock};
 use simnet::text::{plural, warn};
 use std::cell::Cell;
-use std::convert::Infallible;
 use std::future::pending;
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::path::PathBuf;
@@ -385,7 +384,7 @@ impl Subscribe {
     }
 
     /// Prints a notice if messages arrive, but none has matched after a while. It never returns.
-    async fn explain_other_topics(&self, arrivals: &Arrivals) -> Infallible {
+    async fn explain_other_topics(&self, arrivals: &Arrivals) -> ! {
         arrivals.other_topic.notified().await;
         let wait = format!(
             "a message that starts with `{}`; others arrive, but do not match; next: subscribe without a topic to see them",

@@ -49,7 +49,7 @@ use std::time::Duration;
 /// requests one.
 const SPM_REQUEST_DELAY: Duration = Duration::from_millis(25);
 /// A session expires when its source has sent no source path message (SPM) for this long.
-const SESSION_TIMEOUT: Duration = Duration::from_secs(300);
+const SESSION_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The protocol state of a receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

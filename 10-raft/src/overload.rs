@@ -58,11 +58,8 @@ impl<S: StateMachine> Backlog<S> {
 
     /// Frees the room of the proposals up to the index `commit`.
     fn complete_up_to(&mut self, commit: u64, now: Time) {
-        while let Some(proposal) = self.proposals.front()
-            && proposal.index <= commit
-        {
+        while let Some(proposal) = self.proposals.pop_front_if(|proposal| proposal.index <= commit) {
             self.queue.complete(proposal.bytes, now);
-            self.proposals.pop_front();
         }
     }
 

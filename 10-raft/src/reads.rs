@@ -83,11 +83,8 @@ impl<S: StateMachine> Reads<S> {
 
     /// Records that a majority has acknowledged all rounds up to `round`, which renews the lease.
     fn record_acknowledged(&mut self, round: u64) {
-        while let Some(oldest) = self.begun.front()
-            && oldest.number <= round
-        {
+        while let Some(oldest) = self.begun.pop_front_if(|oldest| oldest.number <= round) {
             self.lease_start = Some(oldest.started);
-            self.begun.pop_front();
         }
     }
 }
@@ -162,8 +159,7 @@ impl<S: StateMachine> Member<S> {
             // leaders have acknowledged.
             return;
         }
-        while lead.reads.waiting.front().is_some_and(|read| read.round <= confirmed) {
-            let Some(read) = lead.reads.waiting.pop_front() else { break };
+        while let Some(read) = lead.reads.waiting.pop_front_if(|read| read.round <= confirmed) {
             read.caller.reply(Reply::Done(self.service.read(read.command)), ctx);
         }
         if lead.reads.waiting.front().is_some_and(|read| read.round > round) {

@@ -288,7 +288,7 @@ impl Setup for Roles {
         // Up to half of the changes promote a learner that may never run. The operator retries each of those,
         // and may time out at every other node between two refusals.
         let attempts = self.changes / 2 * (MAX_PROMOTION_RETRIES + 1) * (self.members + self.spares);
-        Duration::from_secs(60) + workload + 2 * Duration::from(self.election) * attempts
+        Duration::from_mins(1) + workload + 2 * Duration::from(self.election) * attempts
     }
 
     fn is_done(&self, progress: &Progress<'_, Node<Store>>) -> bool {

@@ -385,7 +385,7 @@ impl Setup for Roles {
     fn liveness_timeout(&self) -> Duration {
         let jobs = self.jobs * self.senders.max(1);
         let each = Duration::from(self.every) + Duration::from(self.takes) + Duration::from_millis(200);
-        Duration::from_secs(60) + each * jobs + Duration::from(self.silence) * 10
+        Duration::from_mins(1) + each * jobs + Duration::from(self.silence) * 10
     }
 
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {

@@ -260,7 +260,8 @@ impl Rules {
 
     /// Checks invariant 5 when the node `sender` sends `history` to `reader`.
     fn check_history(&self, sender: &str, reader: NodeId, history: &History) -> Result<(), Violation> {
-        let is_chained = history.samples.windows(2).all(|pair| pair[1].previous == pair[0].number);
+        let is_chained =
+            history.samples.array_windows().all(|[first, second]| second.previous == first.number);
         let requested = match self.requests.get(&reader) {
             Some((_, request)) => request.history as usize,
             // A broker takes the whole history.

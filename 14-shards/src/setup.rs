@@ -473,7 +473,7 @@ impl Setup for Roles {
     }
 
     fn liveness_timeout(&self) -> Duration {
-        Duration::from_secs(60)
+        Duration::from_mins(1)
     }
 
     fn is_done(&self, progress: &Progress<'_, Node>) -> bool {

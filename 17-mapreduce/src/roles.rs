@@ -26,7 +26,7 @@ const MAX_WORDS: u64 = 10_000_000;
 /// The maximum number of words on all workers' disks together. Each worker generates its own copies.
 const MAX_REPLICATED_WORDS: u64 = 100_000_000;
 /// The maximum of every duration in the roles.
-const MAX_DURATION: Duration = Duration::from_secs(3_600);
+const MAX_DURATION: Duration = Duration::from_hours(1);
 
 /// The application that a job runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -63,7 +63,7 @@ pub fn flush_page_cache() {
 
 /// Creates `nodes` znodes.
 pub fn fill(port: u16, nodes: usize) {
-    let long = Duration::from_secs(120);
+    let long = Duration::from_mins(2);
     let (latencies, _) = run_connection(port, Operation::Create, 64, &Barrier::new(1), long, nodes);
     assert_eq!(latencies.len(), nodes, "all znodes should be created within {long:?}");
 }

@@ -15,7 +15,7 @@ use zeromq::{
 use zmq::relay::Inbound;
 
 /// The maximum duration of a task.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The tokio runtime to use, and whether the listening socket is behind a proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,6 +8,7 @@ use crate::{BYTES, CLIENTS};
 use raft::store::{Command, Op, Response, Store};
 use raft::{Replicated, Settings};
 use simnet::test_kit::{Program, wait_for};
+use std::assert_matches;
 use std::cell::RefCell;
 use std::path::Path;
 use std::time::Instant;
@@ -87,7 +88,7 @@ async fn time_puts(store: Replicated<Store>, caller: u16, writes: u32) -> Vec<u3
         let put = Command::new(Op::Put { key, value: "v".repeat(BYTES as usize), lease: None });
         let started = Instant::now();
         let response = store.execute(put).await;
-        assert!(matches!(response, Ok(Response::Written { .. })), "{response:?}");
+        assert_matches!(response, Ok(Response::Written { .. }));
         latencies_us.push(started.elapsed().as_micros() as u32);
     }
     latencies_us

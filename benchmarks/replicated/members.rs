@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 /// How many members each system has.
 const COUNT: usize = 3;
 /// The maximum time for a cluster to start and elect a leader.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+const STARTUP_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The members of one cluster. Dropping it kills their processes.
 pub struct Members {

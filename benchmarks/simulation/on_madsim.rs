@@ -11,8 +11,8 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// The build timeout, which allows for downloading and compiling all dependencies.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
-const RUN_TIMEOUT: Duration = Duration::from_secs(60);
+const BUILD_TIMEOUT: Duration = Duration::from_mins(10);
+const RUN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A built `madsim-bench`.
 pub struct Madsim {

@@ -55,8 +55,8 @@ pub fn records(text: &str, separator: char) -> Vec<Record> {
         }
         line += 1 + line_breaks(&record.cells);
         records.push(record);
-        rest = rest.strip_prefix('\r').unwrap_or(rest);
-        rest = rest.strip_prefix('\n').unwrap_or(rest);
+        rest = rest.trim_prefix('\r');
+        rest = rest.trim_prefix('\n');
     }
     records
 }

@@ -19,7 +19,7 @@ const ANY: &str = "127.0.0.1:0";
 fn block<T>(test: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        tokio::time::timeout(Duration::from_secs(60), test).await.expect("done in a minute")
+        tokio::time::timeout(Duration::from_mins(1), test).await.expect("done in a minute")
     })
 }
 

@@ -15,7 +15,6 @@ use simnet::report::UNDECIDED;
 use simnet::text::{self, plural, warn};
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::future::pending;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -289,7 +288,7 @@ async fn participant(
 }
 
 /// Says what the participant is waiting for whenever it stays in a silent state, and never returns.
-async fn explain_states(mut states: watch::Receiver<State>, role: Role, level: LogLevel) -> Infallible {
+async fn explain_states(mut states: watch::Receiver<State>, role: Role, level: LogLevel) -> ! {
     loop {
         let state = *states.borrow_and_update();
         let changed = match wait_in(state, role, level) {
@@ -326,11 +325,7 @@ fn wait_in(state: State, role: Role, level: LogLevel) -> Option<&'static str> {
 ///
 /// Any REP or ROUTER socket accepts the connection, so the peer may be another of this lab's programs. It may
 /// also be a discovery service that is merely slow, so the participant keeps waiting.
-async fn warn_unless_registered(
-    is_registered: &Cell<bool>,
-    discovery: &Endpoint,
-    timeout: Duration,
-) -> Infallible {
+async fn warn_unless_registered(is_registered: &Cell<bool>, discovery: &Endpoint, timeout: Duration) -> ! {
     sleep(timeout).await;
     if !is_registered.get() {
         warn(format_args!(

@@ -1,7 +1,6 @@
 //! The server: one REP socket serves any number of clients, one request at a time.
 
 use super::answer::answer;
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::sleep;
 use zeromq::{RepSocket, SocketRecv, SocketSend, ZmqMessage};
@@ -22,11 +21,7 @@ pub enum Event {
 /// Every request, valid or not, gets exactly one reply: the result of [`answer`]. After sending it, the
 /// server passes [`Event::Answered`] to `observe`. If sending fails, it passes [`Event::Gone`] instead and
 /// continues.
-pub async fn serve(
-    socket: &mut RepSocket,
-    service_time: Duration,
-    mut observe: impl FnMut(Event),
-) -> Infallible {
+pub async fn serve(socket: &mut RepSocket, service_time: Duration, mut observe: impl FnMut(Event)) -> ! {
     loop {
         let request = match socket.recv().await {
             Ok(request) => request,

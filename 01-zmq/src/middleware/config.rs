@@ -73,7 +73,7 @@ impl Config {
                 continue;
             }
             // solution: begin — Part F: parse config.ini
-            if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+            if let Some(name) = line.strip_circumfix('[', ']') {
                 if !["Discovery", "Dissemination"].contains(&name) {
                     return wrong(line, SECTIONS);
                 }

@@ -4,7 +4,6 @@ use super::inspector::{Inspector, Verdict};
 use super::upstream::Upstream;
 use crate::weather::publisher::{Heard, hear};
 use crate::weather::subscription::Subscription;
-use std::convert::Infallible;
 use zeromq::{SocketRecv, SocketSend, XPubSocket, XSubSocket, ZmqMessage};
 
 /// An event that the proxy reports to its caller.
@@ -31,7 +30,7 @@ pub async fn proxy(
     subscribers: &mut XPubSocket,
     inspector: &mut Inspector,
     mut observe: impl FnMut(Seen, &Inspector),
-) -> Infallible {
+) -> ! {
     let mut publishers = Upstream::new(publishers);
     loop {
         // solution: begin — Part B: poll both sides

@@ -78,6 +78,7 @@ impl Lengths {
 mod tests {
     use super::*;
     use simnet::local::zmtp::{COMMAND, GREETING, LONG, MAX_COMMAND, handshake};
+    use std::assert_matches;
 
     /// Feeds `bytes` to a `Lengths` filter, both at once and byte by byte. Returns the forwarded bytes and
     /// the reply to the last PING.
@@ -121,10 +122,10 @@ mod tests {
         let frames = |count| [MORE, 0].repeat(count);
         assert_eq!(after_hello(&[frames(MAX_FRAMES - 1), vec![0, 0], frames(MAX_FRAMES)].concat()), Ok(()));
         let many = after_hello(&frames(MAX_FRAMES + 1));
-        assert!(matches!(many, Err(GateError::TooMuch { bytes: 0, frames: 1001, .. })), "{many:?}");
+        assert_matches!(many, Err(GateError::TooMuch { bytes: 0, frames: 1001, .. }));
         let mut frame = [&[MORE | LONG][..], &(MAX_MESSAGE_BYTES as u64 / 16).to_be_bytes()].concat();
         frame.extend(vec![7; MAX_MESSAGE_BYTES / 16]);
-        assert!(matches!(after_hello(&frame.repeat(17)), Err(GateError::TooMuch { frames: 17, .. })));
+        assert_matches!(after_hello(&frame.repeat(17)), Err(GateError::TooMuch { frames: 17, .. }));
     }
 
     #[test]

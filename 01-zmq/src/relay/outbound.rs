@@ -9,7 +9,6 @@ use super::{RETRY_DELAY, Rules, SocketKind, closed, relay, serve};
 use crate::endpoint::{EndpointError, endpoint, is_unreachable_for_now, retry_connect};
 use crate::linger::Lingering;
 use simnet::text::warn;
-use std::convert::Infallible;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +24,7 @@ const REACH_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct Outbound {
     /// Completes when the relay's task ends and drops the sender.
-    ends: oneshot::Receiver<Infallible>,
+    ends: oneshot::Receiver<!>,
     closing: watch::Sender<bool>,
 }
 
@@ -122,7 +121,7 @@ async fn start_relay(
     let mut relaying = JoinSet::new();
     relaying.spawn(async move {
         // This sender is dropped when the task ends, which completes `Outbound::ends`.
-        let _running: oneshot::Sender<Infallible> = running;
+        let _running: oneshot::Sender<!> = running;
         if matches!(socket_type, SocketType::SUB | SocketType::XSUB) {
             // These sockets reconnect, so the relay accepts until it is closed or the socket is dropped.
             let closing = close_signal.clone();
@@ -228,6 +227,7 @@ mod tests {
     };
     use crate::relay::wire::address_of;
     use futures_util::StreamExt;
+    use std::assert_matches;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
     use zeromq::{
@@ -577,7 +577,7 @@ mod tests {
         inbound.close().await;
 
         let event = timeout(TIMEOUT, events.next()).await;
-        assert!(matches!(event, Ok(Some(SocketEvent::Disconnected(_)))), "{event:?}");
+        assert_matches!(event, Ok(Some(SocketEvent::Disconnected(_))));
         assert!(push.send("late".into()).await.is_err());
     }
 
@@ -604,14 +604,12 @@ mod tests {
         let mut first = PullSocket::new();
         let at = crate::endpoint::bind(&mut first, ANY_PORT).await.unwrap();
         let error = connect(&mut PullSocket::new(), &at, TIMEOUT).await.unwrap_err();
-        assert!(matches!(&error, EndpointError::Stranger(peer, _) if *peer == at), "{error}");
+        assert_matches!(&error, EndpointError::Stranger(peer, _) if *peer == at, "{error}");
         first.close().await;
         let timeout = Duration::from_millis(100);
         let error = connect(&mut PushSocket::new(), &at, timeout).await.unwrap_err();
-        assert!(
-            matches!(&error, EndpointError::Unreachable(peer, same) if *peer == at && *same == timeout),
-            "{error}"
-        );
+        assert_matches!(&error, EndpointError::Unreachable(peer, same) if *peer == at && *same == timeout,
+            "{error}");
         let error = connect(&mut PushSocket::new(), "no..name:1", TIMEOUT).await.unwrap_err();
         assert!(error.to_string().starts_with("could not connect to tcp://no..name:1: "), "{error}");
     }
@@ -647,7 +645,7 @@ mod tests {
             let mut socket = DealerSocket::new();
             let mut events = attach::watch(&mut socket);
             connect(&mut socket, &at, TIMEOUT).await.unwrap();
-            assert!(matches!(events.next().await, Some(SocketEvent::Connected(..))));
+            assert_matches!(events.next().await, Some(SocketEvent::Connected(..)));
             (socket, events)
         };
         let ((_first, mut second), (mut socket, mut events)) = tokio::join!(serving, connecting);
@@ -659,7 +657,7 @@ mod tests {
             }
         };
         let event = timeout(TIMEOUT, notices).await.expect("the socket should be disconnected");
-        assert!(matches!(event, Some(SocketEvent::Disconnected(_))), "{event:?}");
+        assert_matches!(event, Some(SocketEvent::Disconnected(_)));
     }
 
     #[test]

@@ -22,9 +22,7 @@ impl InFlight {
     /// Expires old requests, and returns the number that are still in flight at `now`.
     pub fn count(&mut self, now: Duration) -> usize {
         for send_times in &mut self.since {
-            while send_times.front().is_some_and(|sent_at| *sent_at + self.timeout <= now) {
-                send_times.pop_front();
-            }
+            while send_times.pop_front_if(|sent_at| *sent_at + self.timeout <= now).is_some() {}
         }
         self.since.iter().map(VecDeque::len).sum()
     }

@@ -41,7 +41,7 @@ const MAX_DELIVERIES: u64 = 1_000_000;
 /// The size of the largest Ethernet frame, in bytes.
 const MAX_FRAME_BYTES: u64 = 1_514;
 /// The timeout for writing the time series.
-const STORE_TIMEOUT: Duration = Duration::from_secs(60);
+const STORE_TIMEOUT: Duration = Duration::from_mins(1);
 /// The default time limit, which allows for the largest workload.
 const DEFAULT_LIMIT: &str = "10m";
 /// The keys of `[roles]` that are also accepted at the top level of an experiment file.

@@ -290,12 +290,11 @@ impl Delivery {
     /// A batch that was acknowledged at time `t` settles at exactly `t + settle_us`.
     pub fn settle(&mut self, now_us: u64) -> u64 {
         // solution: begin — Part E: settle old acknowledged batches
-        while let Some((at_us, to)) = self.acknowledged.front().copied() {
-            if at_us.saturating_add(self.bounds.settle_us) > now_us {
-                break;
-            }
+        let settle_us = self.bounds.settle_us;
+        while let Some((_, to)) =
+            self.acknowledged.pop_front_if(|(at_us, _)| at_us.saturating_add(settle_us) <= now_us)
+        {
             self.settled = to;
-            self.acknowledged.pop_front();
         }
         self.settled
         // solution: end

@@ -587,7 +587,7 @@ impl Sender {
                     }
                 },
                 Step::Wait { until_us } => Duration::from_micros(until_us.saturating_sub(now_us)),
-                Step::Idle => Duration::from_secs(3600),
+                Step::Idle => Duration::from_hours(1),
             };
 
             if let Some(at_us) = state.delivery.settles_at_us() {

@@ -33,8 +33,8 @@ pub fn parse(line: &str) -> Result<Option<Point>, LineError> {
 /// - `TooLong` if the line, a string, or the index key of any field exceeds its limit; see [`MAX_KEY_BYTES`].
 /// - `Time` if the timestamp is out of range, and `Control` for a control character in the measurement.
 pub fn parse_in(line: &str, precision: Precision) -> Result<Option<Point>, LineError> {
-    let line = line.strip_suffix('\n').unwrap_or(line);
-    let line = line.strip_suffix('\r').unwrap_or(line);
+    let line = line.trim_suffix('\n');
+    let line = line.trim_suffix('\r');
     at_most(MAX_LINE_BYTES, line.len(), Element::Line)?;
     let mut cursor = Cursor { line, at: 0 };
     cursor.skip_spaces();
@@ -175,7 +175,7 @@ impl Cursor<'_> {
         let expected = "an integer timestamp";
         let length = self.rest().find(' ').unwrap_or(self.rest().len());
         let text = &self.rest()[..length];
-        let digits = text.strip_prefix('-').unwrap_or(text);
+        let digits = text.trim_prefix('-');
         if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(self.malformed(expected));
         }

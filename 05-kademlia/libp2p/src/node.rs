@@ -23,7 +23,7 @@ const MAX_MESSAGE_BYTES: usize = 1024 * 1024;
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// How long an idle connection stays open.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE: Duration = Duration::from_mins(1);
 
 /// The protocols that run on each connection.
 #[derive(NetworkBehaviour)]

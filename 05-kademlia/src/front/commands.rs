@@ -201,7 +201,7 @@ fn strip_bytes_quotes(text: &str) -> Option<&str> {
     if let Some(rest) = text.strip_prefix("b'") {
         return rest.strip_suffix('\'');
     }
-    text.strip_prefix("b\"")?.strip_suffix('"')
+    text.strip_circumfix("b\"", '"')
 }
 
 /// Decodes the escape sequence that follows a backslash. Returns `None` if it is invalid.

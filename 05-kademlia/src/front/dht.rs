@@ -30,7 +30,7 @@ use tokio::time::{Instant, timeout};
 pub const LAB: &str = "05-kademlia";
 
 /// The time limit for a lookup, or for loading the data directory. It allows for several dead nodes in a row.
-const OPERATION_TIMEOUT: Duration = Duration::from_secs(60);
+const OPERATION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How many request timeouts `put` and `get` wait for the join. This allows for at least three attempts.
 const JOIN_REQUEST_TIMEOUTS: u32 = 15;
@@ -43,7 +43,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The range into which the durations of [`Settings`] are moved, because the protocol multiplies and divides them.
 const MIN_SETTING: Duration = Duration::from_millis(1);
-const MAX_SETTING: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+const MAX_SETTING: Duration = Duration::from_hours(876000);
 
 /// The number of joins that a receiver of [`Dht::joins`] may leave unread.
 const MAX_UNREAD_JOINS: usize = 256;

@@ -94,6 +94,7 @@ mod bootstrap {
     use crate::network::{peer, rpc_id, settings};
     use kademlia::{Id, Message};
     use simnet::NodeId;
+    use std::assert_matches;
 
     #[test]
     fn node_that_is_its_own_bootstrap_node_waits_before_it_pings_again() {
@@ -102,7 +103,7 @@ mod bootstrap {
         assert_eq!(solo.receive(NodeId(1), own_pong).len(), 0, "the node should send nothing at once");
 
         let (_, sent) = solo.fire_next_timer().expect("the retry timer should be running");
-        assert!(matches!(sent[0].message, Message::Ping { .. }), "{:?}", sent[0].message);
+        assert_matches!(sent[0].message, Message::Ping { .. }, "{:?}", sent[0].message);
     }
 }
 

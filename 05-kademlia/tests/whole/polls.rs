@@ -9,7 +9,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 const GATEWAY: NodeId = NodeId(0);
-const LIFETIME: Duration = Duration::from_secs(24 * 3600);
+const LIFETIME: Duration = Duration::from_hours(24);
 /// The port from which values are stored, and on which no node listens.
 const CLIENT_PORT: u16 = 999;
 

@@ -9,6 +9,7 @@ use coordination::message::Handshake;
 use coordination::request::{Change, Kind, Operation, Request};
 use coordination::zk::{Stop, Zk, creation};
 use simnet::test_kit::{Program, TIMEOUT};
+use std::assert_matches;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::Command;
@@ -74,7 +75,7 @@ fn request_over_the_limit_is_refused_with_its_reason() {
     wire::write_request(1, &large, &mut bytes);
     // The server closes the connection as soon as it has read the length.
     let _ = client.write_all(&bytes);
-    assert!(matches!(client.read(&mut [0]), Ok(0) | Err(_)));
+    assert_matches!(client.read(&mut [0]), Ok(0) | Err(_));
     server.wait_for_line("a request must have 0–1048575 bytes (jute.maxbuffer), got 1048");
 }
 

@@ -6,6 +6,7 @@ use coordination::front::remote::Remote;
 use coordination::recipes::lock::Lock;
 use coordination::request::Kind;
 use simnet::test_kit::{TIMEOUT, wait_for};
+use std::assert_matches;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -61,7 +62,7 @@ async fn errors_reach_the_program() {
     server.connect().delete(&lock.path).unwrap();
 
     assert_eq!(leader.changed().await, Err(LeadershipError::Deleted));
-    assert!(matches!(misplaced.changed().await, Err(LeadershipError::Refused(_))));
+    assert_matches!(misplaced.changed().await, Err(LeadershipError::Refused(_)));
 }
 
 #[test]
@@ -167,7 +168,7 @@ async fn invalid_root_is_not_retried() {
     for root in ["no slash", "app/election", "/app//election", "/missing/"] {
         let mut misplaced = Leadership::contend_until_dropped(server.connect(), root).unwrap();
 
-        assert!(matches!(misplaced.changed().await, Err(LeadershipError::Refused(_))), "{root}");
+        assert_matches!(misplaced.changed().await, Err(LeadershipError::Refused(_)), "{root}");
     }
 }
 

@@ -4,6 +4,7 @@ use mcast::Data;
 use mcast::group::{Group, GroupError, Options};
 use mcast::socket::Role;
 use simnet::test_kit::{TIMEOUT, reserve_ports, wait_for};
+use std::assert_matches;
 use std::net::UdpSocket;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -18,9 +19,9 @@ async fn messages_arrive_and_misuse_is_an_error() {
     let endpoint = endpoint(reserve_ports(1));
     let mut receiver = Group::open(Role::Receiver, &endpoint).unwrap();
     let mut source = Group::open(Role::Source, &endpoint).unwrap();
-    assert!(matches!(receiver.send("x").await, Err(GroupError::Invalid(_))));
-    assert!(matches!(source.recv().await, Err(GroupError::Invalid(_))));
-    assert!(matches!(source.send_batch(vec![Vec::new()]).await, Err(GroupError::Invalid(_))));
+    assert_matches!(receiver.send("x").await, Err(GroupError::Invalid(_)));
+    assert_matches!(source.recv().await, Err(GroupError::Invalid(_)));
+    assert_matches!(source.send_batch(vec![Vec::new()]).await, Err(GroupError::Invalid(_)));
 
     let messages = [Vec::new(), vec![7; 5_000]];
     for message in messages.clone() {

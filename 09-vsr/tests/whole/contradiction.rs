@@ -3,6 +3,7 @@
 use simnet::lab::Setup;
 use simnet::solo::Sent;
 use simnet::{DiskOutcome, NodeId, Solo};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -110,7 +111,7 @@ fn suffix_with_nothing_to_compare_is_not_adopted() {
 
     let sent = server.receive(NodeId(1), start_view(log([1, 9, 3]).after(2)));
 
-    assert!(matches!(sent[..], [ref only] if matches!(only.message, Message::GetState { .. })), "{sent:?}");
+    assert_matches!(sent[..], [ref only] if matches!(only.message, Message::GetState { .. }));
 }
 
 #[test]
@@ -151,7 +152,7 @@ fn restarted_backup_compares_its_log_before_it_continues_it() {
     server.receive(NodeId(0), state(log([1, 2, 3])));
     let after = server.receive(NodeId(0), prepare());
 
-    assert!(matches!(before[..], [Sent { message: Message::GetState { op: 2, .. }, .. }]), "{before:?}");
-    assert!(matches!(after[..], [Sent { message: Message::PrepareOk { op: 4, .. }, .. }]), "{after:?}");
+    assert_matches!(before[..], [Sent { message: Message::GetState { op: 2, .. }, .. }]);
+    assert_matches!(after[..], [Sent { message: Message::PrepareOk { op: 4, .. }, .. }]);
     assert!(is_contradicted(restarted_server(), state(log([1, 9]))));
 }

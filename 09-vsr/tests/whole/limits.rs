@@ -3,6 +3,7 @@
 use crate::group::*;
 use simnet::parts::{Next, Part};
 use simnet::{Solo, StateMachine};
+use std::assert_matches;
 use vsr::client_table::{ClientTable, Known};
 use vsr::setup::Node;
 use vsr::store::{Command, MAX_BYTES, Store};
@@ -34,10 +35,8 @@ fn view_change_does_not_abort_a_chunked_state_transfer() {
     assert!(sent.iter().any(is_part), "expected a chunk of the DoViewChange, got {sent:?}");
     let next = Next { of: part.of, offset: part.bytes.len() as u64 };
     let sent = messages(&replica.receive(R3, Message::Next { is_state: true, next }));
-    assert!(
-        matches!(&sent[..], [(R3, Message::Part { part, .. })] if part.offset == next.offset),
-        "expected the next chunk of the state, got {sent:?}"
-    );
+    assert_matches!(&sent[..], [(R3, Message::Part { part, .. })] if part.offset == next.offset,
+        "expected the next chunk of the state, got {sent:?}");
 }
 
 #[test]

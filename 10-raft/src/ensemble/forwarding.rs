@@ -123,11 +123,8 @@ impl Outbox {
     /// Returns the next message if the window allows sending it. `round` is the current heartbeat round, and
     /// `acknowledged` is the latest one that the follower has acknowledged.
     pub fn pop(&mut self, round: u64, acknowledged: u64, now: Time) -> Option<Message> {
-        while let Some(oldest) = self.in_flight.front()
-            && oldest.round < acknowledged
-        {
+        while let Some(oldest) = self.in_flight.pop_front_if(|oldest| oldest.round < acknowledged) {
             self.flow.complete(oldest.bytes, now);
-            self.in_flight.pop_front();
         }
         if self.queued.is_empty() || !self.flow.has_room(now) {
             return None;

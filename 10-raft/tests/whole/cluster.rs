@@ -8,6 +8,7 @@ use raft::{Ask, Reply};
 use simnet::ChildGuard;
 use simnet::local::peers::Host;
 use simnet::test_kit::{TIMEOUT, reserve_ip, wait_for, watch_log};
+use std::assert_matches;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
@@ -204,7 +205,7 @@ impl Drop for Cluster {
 pub fn put(client: &mut Remote, key: u32) {
     let op = Op::Put { key: format!("k{key}"), value: format!("v{key}"), lease: None };
     let response = client.command(StoreCommand::new(op)).expect("a majority is running");
-    assert!(matches!(response, Response::Written { .. }), "{response:?}");
+    assert_matches!(response, Response::Written { .. });
 }
 
 /// Returns bytes that [`put`] adds to a journal: the encoded key and value.

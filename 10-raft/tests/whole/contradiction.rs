@@ -5,6 +5,7 @@ use raft::message::{Appended, Poll};
 use raft::store::Store;
 use raft::{Config, Member, Message, Node, Pace};
 use simnet::{DiskOutcome, NodeId, Solo};
+use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -51,7 +52,7 @@ fn snapshot_of(terms: &[u64]) -> Message<Store> {
 
     let mut sent = server.receive(LEADER, Message::Appended { term, round: 0, result: Appended::Lost(0) });
     let message = sent.pop().expect("the server should answer as leader").message;
-    assert!(matches!(message, Message::InstallSnapshot { done: true, .. }), "{message:?}");
+    assert_matches!(message, Message::InstallSnapshot { done: true, .. });
     message
 }
 

@@ -94,7 +94,7 @@ fn storm(trial: &Trial) -> Sim<Node> {
     sim.run_for(length);
     let all: Vec<NodeId> = sim.nodes().collect();
     sim.stop_faults(&all, simnet::swarm::NetworkConditions::default().hub());
-    sim.must_reach("every client completes all its lock acquisitions", Duration::from_secs(300), |sim| {
+    sim.must_reach("every client completes all its lock acquisitions", Duration::from_mins(5), |sim| {
         sim.outputs().iter().filter(|timed| timed.output == Output::Client(ServiceOutput::Done)).count()
             == MEMBERS as usize
     });

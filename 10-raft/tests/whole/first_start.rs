@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 /// Far longer than any timeout of a member.
-const LONG_TIME: Duration = Duration::from_secs(60);
+const LONG_TIME: Duration = Duration::from_mins(1);
 
 /// Simulates `listed` servers, of which the first `initial` are initial members. Only those in `running` start.
 fn simulate(listed: u32, initial: u32, running: Range<u32>) -> Sim<Node<Store>> {

@@ -10,6 +10,7 @@ use simnet::NodeId;
 use simnet::local::peers::Host;
 use simnet::rule::{expect, expect_that};
 use simnet::test_kit::{TIMEOUT, wait_for};
+use std::assert_matches;
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpListener;
@@ -208,7 +209,7 @@ fn ensemble_with_full_disks_serves_reads_and_recovers() {
         expect("a znode can be read", 0, ask(cluster, get("/kept", false)));
         expect("the znode to delete exists", 0, ask(cluster, get("/deleted", false)));
         let code = ask(cluster, delete("/deleted"));
-        assert!(matches!(code, 0 | NO_NODE), "the deletion failed with error code {code}");
+        assert_matches!(code, 0 | NO_NODE, "the deletion failed with error code {code}");
         expect("the deleted znode is gone", NO_NODE, ask(cluster, get("/deleted", false)));
         for member in 0..3 {
             remove_filler(cluster, member);

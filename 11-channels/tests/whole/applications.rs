@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use simnet::test_kit::{TIMEOUT, reserve_ports};
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -41,8 +42,8 @@ async fn json_messages_are_decoded_by_name() {
 
     assert_eq!(pass(&node, "a", Json(21_i32)).await, Ok(Json(21_u32)));
     assert_eq!(pass(&node, "b", Json(reordered)).await, Ok(Json(Job::Sweep { floor: 1, room: 2 })));
-    assert!(matches!(pass::<Json<u32>>(&node, "c", Json(-1)).await, Err(RecvError::Malformed(_))));
-    assert!(matches!(pass::<Json<Job>>(&node, "d", Json(extended)).await, Err(RecvError::Malformed(_))));
+    assert_matches!(pass::<Json<u32>>(&node, "c", Json(-1)).await, Err(RecvError::Malformed(_)));
+    assert_matches!(pass::<Json<Job>>(&node, "d", Json(extended)).await, Err(RecvError::Malformed(_)));
 }
 
 #[tokio::test]
@@ -53,7 +54,7 @@ async fn large_integer_and_set_hide_no_unknown_field() {
     let received =
         pass::<Json<(u128, BTreeSet<u8>, Job)>>(&node, "a", Json((u128::MAX, [3, 1, 2], extended))).await;
 
-    assert!(matches!(received, Err(RecvError::Malformed(_))), "{received:?}");
+    assert_matches!(received, Err(RecvError::Malformed(_)));
 }
 
 #[tokio::test]
@@ -163,7 +164,7 @@ async fn plain_message_never_arrives_as_another_value() {
     ];
 
     for (case, error) in errors {
-        assert!(matches!(error, Some(RecvError::Malformed(_))), "{case}: {error:?}");
+        assert_matches!(error, Some(RecvError::Malformed(_)), "{case}: {error:?}");
     }
 }
 

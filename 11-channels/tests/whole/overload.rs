@@ -27,7 +27,7 @@ fn deliver(trial: &Trial, roles: Roles, bytes_per_second: u64, copies: u64) -> S
     let mut sim = TestCase::fault_free(roles).begin(trial).with_hub(hub).counting_bytes();
     sim.begin(Fault::Bandwidth { from: Vec::new(), to: Vec::new(), bytes_per_second });
 
-    sim.must_reach("every job is delivered", Duration::from_secs(300), |sim| {
+    sim.must_reach("every job is delivered", Duration::from_mins(5), |sim| {
         let outputs = sim.outputs().iter();
         outputs.filter(|timed| matches!(timed.output, Output::Settled(_, Outcome::Delivered))).count()
             == jobs as usize

@@ -139,7 +139,7 @@ fn pause_of_the_receiver_repeats_only_what_was_on_its_way() {
         sim.schedule(Scheduled { at, lasts: Some(Micros(4_000_000)), late: Late::Never, fault });
 
         // 512 KiB are 27 messages.
-        check_delivery_of(QUEUED, &mut sim, Duration::from_secs(60), QUEUED + 30, BYTES);
+        check_delivery_of(QUEUED, &mut sim, Duration::from_mins(1), QUEUED + 30, BYTES);
         sim
     });
 }

@@ -157,7 +157,7 @@ fn simulate(ring: &[&Member], topics: &[String]) -> Sim<chord::Node> {
             name: topic.clone(),
             version: 1,
             value: String::new(),
-            lives: Duration::from_secs(3_600),
+            lives: Duration::from_hours(1),
         };
         sim.inject(program, NodeId(0), Message::Put(item));
     }

@@ -60,9 +60,7 @@ impl Readers {
     ) -> bool {
         let Some(reader) = self.0.get_mut(&reader) else { return false };
         let sent = reader.sent.entry(publisher).or_default();
-        while sent.front().is_some_and(|oldest| now >= oldest.at + TRANSIT) {
-            sent.pop_front();
-        }
+        while sent.pop_front_if(|oldest| now >= oldest.at + TRANSIT).is_some() {}
         sent.push_back(SentSample { session, number, at: now });
         true
     }

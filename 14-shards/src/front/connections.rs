@@ -19,7 +19,7 @@ use tokio::net::TcpListener;
 const MIN_RESERVED_BYTES: usize = 128 << 10;
 /// How long a new connection may stay silent. The connection pools of Redis clients open connections long
 /// before they use them, and Redis itself has no such limit.
-const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
+const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// Starts accepting connections. `clients` is the node that their messages come from.
 pub(super) fn open(listener: TcpListener, clients: NodeId) -> Gateway<Message> {

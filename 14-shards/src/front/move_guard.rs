@@ -31,7 +31,7 @@ const COMPACTION_DELAY: Duration = Duration::from_secs(3);
 /// so the next attempt would otherwise follow at once, and fail in the same way.
 const FIRST_HOLD: Duration = Duration::from_secs(15);
 /// The hold doubles with each move that fails, up to this limit.
-const MAX_HOLD: Duration = Duration::from_secs(60);
+const MAX_HOLD: Duration = Duration::from_mins(1);
 
 /// A move that is waiting for space at its destination.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

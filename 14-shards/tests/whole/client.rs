@@ -6,6 +6,7 @@ use shards::limits::{MAX_KEY_BYTES, MAX_KEYS, MAX_READ_BYTES, MAX_VALUE_BYTES};
 use shards::message::{Command, DirectoryCommand, MoveCommand, Response, Timestamp, Writes};
 use shards::transaction::{Isolation, Outcome};
 use shards::{GroupId, Key, Layout, Value};
+use std::assert_matches;
 use std::time::Duration;
 
 fn store() -> Store {
@@ -85,10 +86,8 @@ fn oversized_transactions_are_refused_with_the_limit() {
     let value = |length: usize| Some(Value::from(vec![0xFF; length]));
     let numbered = |count: usize| (0..count).map(|number| Key::from(number.to_string().as_str()));
     let assert_refused = |outcome: Outcome, expected: &str| {
-        assert!(
-            matches!(&outcome, Outcome::TooLarge(text) if text.contains(expected)),
-            "{expected}: {outcome:?}"
-        );
+        assert_matches!(&outcome, Outcome::TooLarge(text) if text.contains(expected),
+            "{expected}: {outcome:?}");
     };
     let mut store = store();
     for (writes, expected) in [

@@ -9,12 +9,13 @@ use shards::node::Message;
 use shards::transaction::Isolation;
 use shards::{GroupId, Key, Machine, ShardId};
 use simnet::StateMachine;
+use std::assert_matches;
 
 #[test]
 fn directory_refuses_invalid_changes_with_a_reason() {
     let mut directory = Directory::new(LAYOUT);
     for _ in 0..2 {
-        assert!(matches!(directory.apply(Leave(GroupId(1))), Response::Placement(it) if it.version == 1));
+        assert_matches!(directory.apply(Leave(GroupId(1))), Response::Placement(it) if it.version == 1);
     }
     for (command, expected) in [
         (Join(GroupId(0)), "is the directory"),
@@ -24,7 +25,7 @@ fn directory_refuses_invalid_changes_with_a_reason() {
         (FinishMove(ShardId(4), 0), "there is no shard 4"),
     ] {
         let response = directory.apply(command);
-        assert!(matches!(&response, Response::Refused(reason) if reason.contains(expected)), "{response:?}");
+        assert_matches!(&response, Response::Refused(reason) if reason.contains(expected));
     }
     assert_eq!(directory.placement().version, 1);
 }

@@ -22,8 +22,8 @@ pub(super) fn check(writes: &Writes<'_>) -> Result<(), Anomaly> {
     let sessions = sessions(history);
     let mut graph = Graph { history, edges: vec![Vec::new(); history.len()] };
     for session in &sessions {
-        for pair in session.windows(2) {
-            graph.add(pair[0], pair[1], Label::Session);
+        for &[earlier, later] in session.array_windows() {
+            graph.add(earlier, later, Label::Session);
         }
     }
 

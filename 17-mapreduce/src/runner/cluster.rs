@@ -31,7 +31,7 @@ const LAB: &str = "17-mapreduce";
 /// long.
 const BYTES_PER_REDUCE: usize = 4_000_000;
 /// The time without any output of any node after which the job is abandoned.
-const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Runs this program's job on `splits`. No process or temporary file outlives the call.
 pub(super) fn run(splits: Vec<Split>, arguments: &Arguments) -> Result<Ending> {

@@ -26,11 +26,11 @@ pub fn parse(files: &[String]) -> Result<Vec<Count<'_>>> {
 
 /// Checks that the sorted `counts` have each word once, and add up to the job's counter, `words`.
 pub fn check(counts: &[Count<'_>], words: u64) -> Result<()> {
-    if let Some(pair) = counts.windows(2).find(|pair| pair[0].word == pair[1].word) {
+    if let Some([repeated, _]) = counts.array_windows().find(|[first, second]| first.word == second.word) {
         bail!(
             "the word `{}` has several counts, so nothing was saved; \
             next: check that `partition` returns the same result in every process",
-            text::truncate(pair[0].word, 80)
+            text::truncate(repeated.word, 80)
         );
     }
     let total: u64 = counts.iter().map(|line| line.count).sum();

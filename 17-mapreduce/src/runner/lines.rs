@@ -15,11 +15,12 @@ fn key_of(line: &str) -> &str {
 pub fn merge(files: &[String]) -> Result<Vec<&str>> {
     let mut lines: Vec<&str> = files.iter().flat_map(|file| file.lines()).collect();
     lines.sort_by_key(|line| key_of(line));
-    if let Some(pair) = lines.windows(2).find(|pair| key_of(pair[0]) == key_of(pair[1])) {
+    if let Some([repeated, _]) = lines.array_windows().find(|[first, second]| key_of(first) == key_of(second))
+    {
         bail!(
             "the key `{}` has several results, so nothing was saved; \
             next: check that `partition` returns the same result in every process",
-            text::truncate(key_of(pair[0]), 80)
+            text::truncate(key_of(repeated), 80)
         );
     }
     Ok(lines)

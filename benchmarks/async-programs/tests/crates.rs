@@ -40,7 +40,7 @@ fn assert_responses<S, C>(
             programs.node("server", serve);
             programs.node("client", client_loop);
             let mut sim = Trial::new(seed, true).sim(programs.cluster()).with_hub(conditions.hub());
-            sim.must_reach("the client receives 20 responses", Duration::from_secs(60), |sim| {
+            sim.must_reach("the client receives 20 responses", Duration::from_mins(1), |sim| {
                 sim.outputs().len() >= 20
             });
             sim

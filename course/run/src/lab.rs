@@ -507,7 +507,7 @@ pub fn all(workspace: &Workspace) -> Result<Vec<Lab>> {
 pub fn find_folder(workspace: &Workspace, query: &str) -> Result<Folder> {
     let folders = folders(workspace)?;
     let wanted = normalize(query);
-    let topic = wanted.strip_prefix("lab-").unwrap_or(&wanted);
+    let topic = wanted.trim_prefix("lab-");
     let number = wanted.parse::<u32>().ok();
     let is_match = |folder: &Folder| {
         folder.name == wanted || folder.topic == topic || number.is_some_and(|number| number == folder.number)

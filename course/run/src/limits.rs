@@ -212,7 +212,7 @@ mod tests {
     fn hung_process_is_killed_with_its_children() {
         let done = sh("sleep 600 & sleep 600", 100);
         assert!(done.status.is_none());
-        assert!(done.time.elapsed < Duration::from_secs(600));
+        assert!(done.time.elapsed < Duration::from_mins(10));
     }
 
     #[cfg(target_os = "linux")]

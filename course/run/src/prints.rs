@@ -116,7 +116,7 @@ impl<F: FnMut(&str)> Prints<F> {
 
     fn show_bytes(&mut self, bytes: &[u8]) {
         if !bytes.is_empty() {
-            (self.show)(&String::from_utf8_lossy(bytes.strip_suffix(b"\n").unwrap_or(bytes)));
+            (self.show)(&String::from_utf8_lossy(bytes.trim_suffix(b"\n")));
         }
     }
 }

@@ -169,7 +169,7 @@ impl Run<'_> {
             command.arg("--experiment").arg(json.path());
             // The binary runs in the workspace root, so a root-relative path keeps its error messages short.
             let file = std::path::absolute(file)?;
-            command.env(experiment::USERS_FILE, file.strip_prefix(&workspace.root).unwrap_or(&file));
+            command.env(experiment::USERS_FILE, file.trim_prefix(&workspace.root));
         }
 
         command.stderr(if self.quiet { Stdio::piped() } else { Stdio::inherit() });

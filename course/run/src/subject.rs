@@ -60,7 +60,7 @@ pub fn find(workspace: &Workspace, argument: &str, profile: Profile) -> Result<B
     let path = Path::new(argument)
         .canonicalize()
         .with_context(|| format!("cannot read the system file {argument}"))?;
-    let name = path.strip_prefix(&workspace.root).unwrap_or(&path).display().to_string();
+    let name = path.trim_prefix(&workspace.root).display().to_string();
 
     let programs = built_programs(workspace, profile);
     let warning = other_workspace_warning(workspace, &path, &programs);

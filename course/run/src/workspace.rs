@@ -99,7 +99,7 @@ impl Workspace {
     pub fn shown(&self, path: &Path) -> String {
         let current_dir =
             env::current_dir().and_then(|current_dir| current_dir.canonicalize()).unwrap_or_default();
-        path.strip_prefix(&current_dir).unwrap_or(path).display().to_string()
+        path.trim_prefix(&current_dir).display().to_string()
     }
 
     /// Formats `path` for display, and quotes it for use in a shell command.

@@ -182,7 +182,7 @@ impl Parts {
 
 /// Removes the lines that name a file after `label` from `report`, and formats them for the screen.
 fn take_file_lines(report: &mut Vec<String>, label: &str) -> Vec<String> {
-    let is_file = |line: &mut String| line.strip_prefix("  ").unwrap_or(line).starts_with(label);
+    let is_file = |line: &mut String| line.trim_prefix("  ").starts_with(label);
     report.extract_if(.., is_file).map(|line| format!("  {}\n", relative(line.trim_start()))).collect()
 }
 

@@ -43,7 +43,7 @@ pub struct Args {
 }
 
 /// The default time limit for all tests of a lab.
-const DEFAULT_LIMIT: Duration = Duration::from_secs(600);
+const DEFAULT_LIMIT: Duration = Duration::from_mins(10);
 
 /// The indentation of a failure below its heading.
 const INDENT: &str = "  ";

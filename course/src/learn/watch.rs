@@ -51,7 +51,7 @@ pub struct Args {
 }
 
 /// The default time limit for each test run.
-const DEFAULT_LIMIT: Duration = Duration::from_secs(300);
+const DEFAULT_LIMIT: Duration = Duration::from_mins(5);
 
 /// The polling interval with `--poll`.
 const POLL: Duration = Duration::from_secs(1);

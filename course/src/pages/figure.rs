@@ -10,7 +10,7 @@ pub const DESCRIPTION_TAG: &str = "<p class=\"figure-description\">";
 
 /// Returns the sentence of `line`, if that line of Markdown is a description.
 pub fn description(line: &str) -> Option<&str> {
-    let sentence = line.trim().strip_prefix("<!-- figure:")?.strip_suffix("-->")?;
+    let sentence = line.trim().strip_circumfix("<!-- figure:", "-->")?;
     Some(sentence.trim())
 }
 

@@ -30,7 +30,7 @@ const MAX_SLOWDOWN: u32 = 2;
 const FAILURE_LINES: usize = 40;
 
 /// The time limit for each test of a practical. It has no recorded times, and a test may wait for a library's timeout.
-pub const PRACTICAL_LIMIT: Duration = Duration::from_secs(180);
+pub const PRACTICAL_LIMIT: Duration = Duration::from_mins(3);
 
 /// How the tests are run.
 pub struct Settings {

@@ -117,6 +117,7 @@ pub fn machine_fault_in(output: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn only_an_error_without_a_location_is_a_fault() {
@@ -126,7 +127,7 @@ mod tests {
         let unlocated = check_failed_build(build_dir.path(), error);
         let located = check_failed_build(build_dir.path(), &format!("{error} --> src/lib.rs:1:1\n"));
 
-        assert!(matches!(unlocated, Err(Fault::Build(_))), "{unlocated:?}");
+        assert_matches!(unlocated, Err(Fault::Build(_)));
         assert!(located.is_ok(), "{located:?}");
     }
 }

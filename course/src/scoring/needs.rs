@@ -14,7 +14,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The time limit of a check. `docker info` does not return while the daemon hangs.
-const CHECK_LIMIT: Duration = Duration::from_secs(60);
+const CHECK_LIMIT: Duration = Duration::from_mins(1);
 
 /// The start of the check of a need that is an image. Without `--check`, the same command builds that image.
 const IMAGE_CHECK: [&str; 2] = ["docker/build", "--check"];

@@ -226,7 +226,7 @@ fn without_visibility(line: &str) -> &str {
     {
         return item.trim_start();
     }
-    line.strip_prefix("pub ").unwrap_or(line).trim_start()
+    line.trim_prefix("pub ").trim_start()
 }
 
 /// Returns whether `line` has the form `name: Type,` or `name: value,`, with no control flow in the value.

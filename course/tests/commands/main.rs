@@ -27,6 +27,7 @@ mod paths;
 mod pictures;
 mod practical;
 mod primer;
+mod quoted_errors;
 mod reference;
 mod rust_tools;
 mod schedule;

@@ -22,7 +22,7 @@ use testcontainers::runners::AsyncRunner;
 use tokio::task::JoinSet;
 
 /// How long a test waits for an expected event.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A cluster whose nodes are containers. Dropping it removes the containers and their files.
 struct Cluster {

@@ -171,7 +171,7 @@ async fn our_clients_occupy_one_routing_table_entry_of_a_python_node() {
 async fn dead_python_nodes_do_not_delay_lookups() {
     let settings = Settings {
         patience: Duration::from_millis(200),
-        refresh: Duration::from_secs(360),
+        refresh: Duration::from_mins(6),
         ..Settings::default()
     };
     let plan = || Plan { settings, ..Dht::listening(any_port()) };

@@ -452,7 +452,7 @@ fn the_time_scale_and_the_zoom_can_be_changed() {
         tops.as_array().unwrap().iter().map(|top| top.as_i64().unwrap()).collect()
     };
     let compact = tops(&browser);
-    assert!(compact.windows(2).all(|pair| pair[1] - pair[0] >= 20), "rows do not overlap");
+    assert!(compact.array_windows().all(|[first, second]| second - first >= 20), "rows do not overlap");
     let whole =
         "[...document.querySelectorAll('.description')].every((text) => text.title === text.textContent)";
     assert_eq!(browser.value(whole), true, "each description has its full text as a tooltip");

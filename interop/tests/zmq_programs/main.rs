@@ -11,6 +11,7 @@ mod middleware;
 
 use libzmq::python;
 use simnet::test_kit::{self, cargo_build};
+use std::assert_matches;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -241,7 +242,7 @@ fn libzmq_worker_gets_half_of_the_tasks() {
     // Accept exit status 1 too: on a busy machine, the sink program exits with it because the workers'
     // speedup is poor.
     let (output, status) = sink.rest_and_status();
-    assert!(matches!(status, Some(0 | 1)), "{status:?}, {output:?}");
+    assert_matches!(status, Some(0 | 1), "{status:?}, {output:?}");
     for share in ["python: 20 results", "rust: 20 results"] {
         assert!(output.iter().any(|line| line == share), "{share}: {output:?}");
     }

@@ -131,7 +131,10 @@ impl Axis {
     /// Moves the ticks to `values`, which must be sorted and within the axis, unless their labels would overlap.
     #[must_use]
     pub fn with_ticks_at(self, values: &[f64]) -> Self {
-        if values.windows(2).any(|pair| self.fraction(pair[1]) - self.fraction(pair[0]) < MIN_TICK_SPACING) {
+        if values
+            .array_windows()
+            .any(|&[low, high]| self.fraction(high) - self.fraction(low) < MIN_TICK_SPACING)
+        {
             return self;
         }
         Axis { ticks: values.to_vec(), labels: values.iter().map(f64::to_string).collect(), ..self }

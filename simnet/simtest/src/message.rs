@@ -92,7 +92,7 @@ fn intern(name: String) -> &'static str {
     if let Some(known) = names.get(name.as_str()) {
         return known;
     }
-    let is_protocol = PROTOCOL_TYPES.contains(&name.strip_suffix("_ok").unwrap_or(&name));
+    let is_protocol = PROTOCOL_TYPES.contains(&name.trim_suffix("_ok"));
     if !is_protocol && (names.len() >= MAX_NAMES || name.len() > MAX_NAME_BYTES) {
         return UNNAMED;
     }

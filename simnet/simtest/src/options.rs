@@ -273,7 +273,7 @@ impl FromStr for Concurrency {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let digits = text.strip_suffix('n').unwrap_or(text);
+        let digits = text.trim_suffix('n');
         let count = digits.parse().map_err(|_| "expected a number such as 8, or 2n for 2 per node")?;
         Ok(Concurrency { count, per_node: digits != text })
     }

@@ -6,6 +6,7 @@ use simnet::local::gateway::Gateway;
 use simnet::local::node::NodeError;
 use simnet::test_kit::{reserve_ports, wait_for};
 use simnet::{Cluster, Context, Message, NodeId, Observe, Process};
+use std::assert_matches;
 use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::time::Duration;
@@ -78,9 +79,7 @@ async fn unread_outputs_are_bounded() {
     for _ in 0..16 {
         assert_eq!(node.recv().await.unwrap().len(), 1_000_000);
     }
-    assert!(
-        matches!(node.recv().await, Err(NodeError::Io(error)) if error.kind() == ErrorKind::QuotaExceeded)
-    );
+    assert_matches!(node.recv().await, Err(NodeError::Io(error)) if error.kind() == ErrorKind::QuotaExceeded);
     requests.send(Request::Output { text: "later".to_string(), copies: 1 }).await.unwrap();
     assert_eq!(node.recv().await.unwrap(), "later");
 }

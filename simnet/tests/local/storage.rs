@@ -6,6 +6,7 @@ use simnet::local::journal::{self, Tag};
 use simnet::local::medium::{Medium, Memory};
 use simnet::local::storage::{FileStorage, StorageError};
 use simnet::storage::{Contents, Write};
+use std::assert_matches;
 use std::io;
 use std::path::Path;
 
@@ -281,7 +282,7 @@ fn a_full_disk_fails_the_sync_stops_the_storage_and_loses_nothing() {
                 Err(error) => {
                     assert!(error.to_string().contains("no space left"), "{error}");
                     let again = storage.commit(vec![append(b"more")]);
-                    assert!(matches!(again, Err(StorageError::Failed { .. })));
+                    assert_matches!(again, Err(StorageError::Failed { .. }));
                     break;
                 }
             }

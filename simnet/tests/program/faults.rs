@@ -33,7 +33,7 @@ fn storm(trial: &Trial) -> Sim<Program> {
     let mut sim = programs.in_a_storm(s(3), trial);
     sim.run_for(s(3));
     sim.stop_faults(&[&[server][..], &clients].concat(), NetworkConditions::default().hub());
-    sim.must_reach("every client gets its answers", Duration::from_secs(600), |sim| {
+    sim.must_reach("every client gets its answers", Duration::from_mins(10), |sim| {
         clients.iter().all(|client| sim.outputs().iter().any(|output| output.node == *client))
     });
     sim

@@ -13,7 +13,7 @@ pub async fn all(directory: &Path) -> Result<()> {
     shared_ports().await?;
     readiness().await?;
     directories(directory).await?;
-    let minute = Duration::from_secs(60);
+    let minute = Duration::from_mins(1);
     assert!((Instant::now() - minute).elapsed() >= minute);
     tokio::spawn(sleep(Duration::MAX));
     let never: Timeout<Sleep> = timeout(Duration::from_millis(1), sleep(Duration::MAX));

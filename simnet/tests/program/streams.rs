@@ -206,7 +206,8 @@ fn partitions_and_pauses_only_delay_a_stream() {
         let mut sim = sim(&programs).with_plan(&Plan::new().during(s(1), s(100), fault));
         sim.run_for(s(300));
         assert_eq!(values::<u64>(&sim), (0..20).collect::<Vec<_>>());
-        let longest = timed_values::<u64>(&sim).windows(2).map(|pair| pair[1].1 - pair[0].1).max();
+        let longest =
+            timed_values::<u64>(&sim).array_windows().map(|[first, second]| second.1 - first.1).max();
         assert!(longest > Some(s(99)), "{longest:?}");
         sim.every_fault_must_have_fired();
         assert_eq!(sim.violation(), None);

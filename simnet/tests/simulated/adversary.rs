@@ -6,6 +6,7 @@ use simnet::campaign::TestId;
 use simnet::scenario::End;
 use simnet::{Cluster, Context, Coverage, Judgement, Message, Monitor, MonitorEvent, NodeId, Nodes, Observe};
 use simnet::{Process, Scenario, Time, Violation, this_test};
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -168,7 +169,7 @@ fn scenario_of(report: &str) -> Scenario {
 
 fn assert_violates(scenario: &Scenario, bug: Bug, rule: &str) {
     let played = scenario.run(&cluster(bug), OneWinner::default());
-    assert!(matches!(played.end(), End::Broken(violation) if violation.rule == rule), "{:?}", played.end());
+    assert_matches!(played.end(), End::Broken(violation) if violation.rule == rule, "{:?}", played.end());
 }
 
 #[test]
@@ -210,10 +211,8 @@ fn every_strategy_finds_a_counted_duplicate() {
     for seed in 0..3 {
         let target = |_| target(Bug::DuplicatesAreCounted).with_leaders(|node| node.has_won).into();
         let finding = Adversary::new(this_test!()).events(1).first_seed(seed).find(&target);
-        assert!(
-            matches!(&finding, Finding::Violation { violation, .. } if violation.rule == ONE_WINNER),
-            "{finding:?}"
-        );
+        assert_matches!(&finding, Finding::Violation { violation, .. } if violation.rule == ONE_WINNER,
+            "{finding:?}");
     }
 }
 
@@ -222,7 +221,7 @@ fn the_result_does_not_depend_on_the_number_of_threads() {
     let target = |seed| target(if seed == 0 { Bug::None } else { Bug::DuplicatesAreCounted }).into();
     let find = |threads| Adversary::new(this_test!()).first_seed(0).threads(threads).find(&target);
     let alone = find(1);
-    assert!(matches!(alone, Finding::Violation { seed: 1, .. }), "{alone:?}");
+    assert_matches!(alone, Finding::Violation { seed: 1, .. });
     assert_eq!(find(4), alone);
 }
 

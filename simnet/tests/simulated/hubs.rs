@@ -88,7 +88,10 @@ fn lossy_hub_drops_messages_independently_at_its_rate() {
     assert_eq!(sim.tally().dropped, MESSAGES - arrived.len() as u64);
     // Independent losses sometimes occur three in a row, whereas evenly spaced losses never do.
     let arrived = numbers(&arrived);
-    assert!(arrived.windows(2).any(|pair| pair[1] - pair[0] > 3), "expected a burst of at least 3 losses");
+    assert!(
+        arrived.array_windows().any(|[first, second]| second - first > 3),
+        "expected a burst of at least 3 losses"
+    );
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl Process for Ring {
     }
 
     fn receive(&mut self, _from: NodeId, token: Token, ctx: &mut Context<'_, Self>) {
-        ctx.set_timer((), Duration::from_secs(3600));
+        ctx.set_timer((), Duration::from_hours(1));
         ctx.send(NodeId((ctx.me().0 + 1) % self.nodes), Token { passed: token.passed + 1 });
     }
 }

@@ -114,7 +114,7 @@ fn large_message_is_reassembled_over_an_unreliable_network() {
         let hub = Lossy::new(Chance::percent(20), Duplicate::new(Chance::percent(50), delays));
         let length = [0, 190, 3_000][seed as usize % 3];
         let mut sim = sim(seed, length, MAX_BYTES).with_hub(hub);
-        let done = sim.run_until(Duration::from_secs(60), |sim| {
+        let done = sim.run_until(Duration::from_mins(1), |sim| {
             sim.process(NodeId(0)).is_some_and(|replica| replica.version == VERSIONS)
         });
         assert!(done && sim.violation().is_none(), "seed {seed}: {:?}", sim.violation());

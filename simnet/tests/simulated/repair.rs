@@ -119,6 +119,7 @@ mod on_files {
     use simnet::local::medium::{Medium, Memory};
     use simnet::local::storage::{FileStorage, StorageError};
     use simnet::storage::{Contents, Write};
+    use std::assert_matches;
 
     fn append(entry: u8) -> Write {
         Write::Append { entry: vec![entry] }
@@ -162,7 +163,7 @@ mod on_files {
             assert_eq!(newest, Some(vote(9)), "the latest vote must survive damage to any entry");
             // A damaged journal rejects appends until a checkpoint replaces it.
             let error = storage.commit(vec![append(99)]).unwrap_err();
-            assert!(matches!(error, StorageError::Damaged { .. }), "{error}");
+            assert_matches!(error, StorageError::Damaged { .. }, "{error}");
             storage.commit(vec![Write::Checkpoint { state: b"repaired".to_vec() }]).unwrap();
             storage.commit(vec![append(100)]).unwrap();
             let bytes = storage.medium().clone().read().unwrap();

@@ -4,6 +4,7 @@ use crate::toy::{Step, Toy, puppets};
 use simnet::hub::Reorder;
 use simnet::trace::{Event, Kind, ReadError, Trace};
 use simnet::{Delay, DiskOutcome, Sim};
+use std::assert_matches;
 use std::time::Duration;
 
 fn recorded() -> Trace {
@@ -91,12 +92,12 @@ fn malformed_trace_files_give_specific_errors() {
     recorded().write(&mut bytes).unwrap();
     let text = String::from_utf8(bytes).unwrap();
     let error = |text: &str| Trace::read(text.as_bytes()).unwrap_err();
-    assert!(matches!(error(""), ReadError::Empty));
-    assert!(matches!(error(&text.replacen(":1,", ":99,", 1)), ReadError::Version { found: 99 }));
+    assert_matches!(error(""), ReadError::Empty);
+    assert_matches!(error(&text.replacen(":1,", ":99,", 1)), ReadError::Version { found: 99 });
     assert!(error(&text.replacen(":1,", ":99,", 1)).to_string().contains("record the run again"));
-    assert!(matches!(error("{\"lab\":\"x\"}\n"), ReadError::Malformed { line: 1, .. }));
+    assert_matches!(error("{\"lab\":\"x\"}\n"), ReadError::Malformed { line: 1, .. });
     let cut = &text[..text.len() - 20];
     let lines = text.lines().count();
-    assert!(matches!(error(cut), ReadError::Malformed { line, .. } if line == lines), "{}", error(cut));
-    assert!(matches!(error(&text.replacen("\"send\"", "\"sent\"", 1)), ReadError::Malformed { .. }));
+    assert_matches!(error(cut), ReadError::Malformed { line, .. } if line == lines, "{}", error(cut));
+    assert_matches!(error(&text.replacen("\"send\"", "\"sent\"", 1)), ReadError::Malformed { .. });
 }

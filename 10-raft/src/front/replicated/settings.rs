@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// The range of `raft serve --election`.
 pub(super) const ELECTION_TIMEOUTS: RangeInclusive<Duration> =
-    Duration::from_millis(10)..=Duration::from_secs(600);
+    Duration::from_millis(10)..=Duration::from_mins(10);
 const HEARTBEATS_PER_TIMEOUT: u64 = 10;
 
 /// How to start a member of [`Replicated`](crate::Replicated). Call [`Settings::new`], and then assign other fields.

@@ -1,6 +1,7 @@
 //! What `execute` promises.
 
 use super::*;
+use std::assert_matches;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -34,7 +35,7 @@ fn deposits_execute_once_while_the_leader_stops() {
         balances.sort_unstable();
         assert_eq!(balances, Vec::from_iter(1..=(TASKS * DEPOSITS_PER_TASK) as i64));
         assert_eq!(balance(&members[0]).await, Ok(balances.len() as i64));
-        assert!(matches!(deposit(&leader, 1).await, Err(CallError::Stopped(_))));
+        assert_matches!(deposit(&leader, 1).await, Err(CallError::Stopped(_)));
     });
 }
 
@@ -101,7 +102,7 @@ fn write_in_flight_at_a_failure_is_unknown() {
 
         let error = member.execute(Command::Double).await.unwrap_err();
 
-        assert!(matches!(error, CallError::Unknown(_)), "{error}");
+        assert_matches!(error, CallError::Unknown(_), "{error}");
         assert!(!assert_error(deposit(&member, 1).await, "a planted bug").may_have_executed());
     });
 }
@@ -146,7 +147,7 @@ fn runtime_that_is_dropped_under_load_causes_no_panic() {
 
             tokio::task::spawn_blocking(|| drop(runtime)).await.unwrap();
 
-            assert!(matches!(balance(&member).await, Err(CallError::Stopped(_))));
+            assert_matches!(balance(&member).await, Err(CallError::Stopped(_)));
         }
     };
     check_stderr(scenario, |stderr| assert!(!stderr.contains("panicked"), "{stderr}"));

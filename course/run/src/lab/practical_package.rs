@@ -15,7 +15,7 @@ impl Lab {
         let directory = format!("{}/", practical.package);
         let mut part = practical.to_part();
         for file in &mut part.files {
-            *file = file.strip_prefix(&directory).unwrap_or(file).to_owned();
+            *file = file.trim_prefix(&directory).to_owned();
         }
         part.tests.retain(|test| test.needs.is_empty() || test.points > 0);
         for test in &mut part.tests {

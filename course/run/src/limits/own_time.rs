@@ -7,7 +7,7 @@ use super::process_tree::{Activity, Process};
 use std::time::Duration;
 
 /// A delay up to this long is always tolerated.
-const TOLERATED_DELAY: Duration = Duration::from_secs(300);
+const TOLERATED_DELAY: Duration = Duration::from_mins(5);
 
 /// A longer delay is tolerated while it is at most this multiple of the program's own time.
 const MAX_SLOWDOWN: u32 = 20;

@@ -41,7 +41,7 @@ pub fn remove_unfinished_writes(folder: &Path) {
 
 /// Whether `name` has the form `.PROCESS-NUMBER.tmp`, which [`write()`] gives to its temporary file.
 fn is_unfinished_write(name: &str) -> bool {
-    let Some(numbers) = name.strip_prefix('.').and_then(|rest| rest.strip_suffix(".tmp")) else {
+    let Some(numbers) = name.strip_circumfix('.', ".tmp") else {
         return false;
     };
     let Some((process, number)) = numbers.split_once('-') else { return false };

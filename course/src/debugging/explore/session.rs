@@ -361,7 +361,7 @@ impl<'a> Session<'a> {
     }
 
     fn save(&self, name: &str) -> Result<String> {
-        let name = name.strip_suffix(".txt").unwrap_or(name);
+        let name = name.trim_suffix(".txt");
         let is_valid = !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-');
         ensure!(is_valid, "the name may contain only letters, digits, `_` and `-`, got `{name}`");
         let path = self.lab.folder.path.join(format!("tests/scenarios/{name}.txt"));

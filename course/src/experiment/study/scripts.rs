@@ -65,7 +65,7 @@ impl Scripts {
         let mut entries = Vec::new();
         for (path, version) in &self.files {
             if version.is_script || version.stamp == stamp(path) {
-                let name = path.strip_prefix(&self.directory).unwrap_or(path);
+                let name = path.trim_prefix(&self.directory);
                 entries.push(format!("{}={}", name.display(), version.checksum));
             }
         }

@@ -120,7 +120,7 @@ pub fn with_predictions(
     let prediction = settings.predicted.as_deref().unwrap_or(EXPECTED);
     let rename = |name: &str| settings.legend.get(name).map_or(name, String::as_str).to_owned();
 
-    if predicted.windows(2).all(|pair| pair[0].strokes == pair[1].strokes) {
+    if predicted.array_windows().all(|[first, second]| first.strokes == second.strokes) {
         predicted.truncate(1);
         for line in &mut predicted {
             line.name = rename(prediction);

@@ -313,8 +313,9 @@ fn may_be_latencies(labels: &[String]) -> bool {
 
     let mut integers: Vec<u32> = labels.iter().filter_map(|label| label.parse::<u32>().ok()).collect();
     integers.sort_unstable();
-    let are_consecutive =
-        integers.len() >= 2 && integers[0] <= 1 && integers.windows(2).all(|pair| pair[1] - pair[0] == 1);
+    let are_consecutive = integers.len() >= 2
+        && integers[0] <= 1
+        && integers.array_windows().all(|[first, second]| second - first == 1);
     integers.len() < labels.len() || !are_consecutive
 }
 

@@ -185,7 +185,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     write_network(args, graph, &json, &places, &folder)?;
 
     // Mininet is started in the workspace root, so paths are relative to it.
-    let shown = folder.strip_prefix(&workspace.root).unwrap_or(&folder);
+    let shown = folder.trim_prefix(&workspace.root);
     let commands = match (&lab, &listed) {
         (Some(_), _) if places.len() > MAX_REAL_NODES => {
             warn(format_args!(

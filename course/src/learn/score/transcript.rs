@@ -328,7 +328,7 @@ fn announced_tests(line: &str) -> Option<usize> {
 
 /// Returns the test that `line` reports as slow. The harness prints that only if it runs tests on more than one thread.
 pub fn slow_test(line: &str) -> Option<&str> {
-    line.strip_prefix("test ")?.strip_suffix(" has been running for over 60 seconds")
+    line.strip_circumfix("test ", " has been running for over 60 seconds")
 }
 
 /// Returns `NAME` from Cargo's line `Running tests/NAME.rs (…)` or `Running tests/NAME/main.rs (…)`.
@@ -341,6 +341,6 @@ fn test_file(line: &str) -> Option<&str> {
 fn named_tests(line: &str) -> impl Iterator<Item = (&str, &str)> {
     line.match_indices(" ... ").filter_map(|(at, dots)| {
         let (_, name) = line[..at].rsplit_once("test ")?;
-        Some((name.strip_suffix(" - should panic").unwrap_or(name), &line[at + dots.len()..]))
+        Some((name.trim_suffix(" - should panic"), &line[at + dots.len()..]))
     })
 }

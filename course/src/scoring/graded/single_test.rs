@@ -36,7 +36,7 @@ const VARIABLES: [&str; 7] = [
 ];
 
 /// The least value of `--limit` that a timeout recommends.
-const MIN_RAISED_LIMIT: Duration = Duration::from_secs(600);
+const MIN_RAISED_LIMIT: Duration = Duration::from_mins(10);
 
 /// Whether a test shares the user's limit on threads and processes with other tests.
 #[derive(Clone, Copy, PartialEq, Eq)]

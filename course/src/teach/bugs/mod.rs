@@ -294,7 +294,7 @@ fn runs_binary(tree: &Tree, lab: &Lab, file: &str) -> bool {
     if source.contains(BINARY_VARIABLE) {
         return true;
     }
-    let mut modules = source.lines().filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';'));
+    let mut modules = source.lines().filter_map(|line| line.strip_circumfix("mod ", ';'));
     modules.any(|module| test_source(tree, lab, &format!("{module}/mod")).contains(BINARY_VARIABLE))
 }
 

@@ -67,7 +67,7 @@ pub fn check_files_to_read(linter: &mut Linter, lab: &Lab, starter: &Tree) {
 fn check_list(linter: &mut Linter, lab: &Lab, pages: &[String]) -> Result<()> {
     let prefix = handout_dir::prefix(lab);
     for page in pages {
-        let name = page.strip_prefix(prefix).unwrap_or(page);
+        let name = page.trim_prefix(prefix);
         if name.contains('/') || lab.read(page).is_none() {
             let mut readme = linter.file(lab.file("README.md"));
             let line = readme.line(|line| line.starts_with('|') && line.contains(page));

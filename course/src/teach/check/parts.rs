@@ -24,7 +24,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The timeout for all tests that run for one part.
-const TIMEOUT: Duration = Duration::from_secs(900);
+const TIMEOUT: Duration = Duration::from_mins(15);
 
 /// Returns the name of the test binary that contains all graded tests of `lab`.
 fn test_binary_name(lab: &Lab) -> String {

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The timeout for all tests of one lab.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Generates the starter (the student's workspace, without solutions) for `labs`, builds it and runs its
 /// tests, including those of the primer. The labs that they import are built only as dependencies.

@@ -511,7 +511,7 @@ mod tests {
         let files = [("src/a.rs".to_owned(), code.into_bytes())].into();
         let own = OwnCode { files, mutants: Vec::new(), skipped: Vec::new() };
         let classmates = Classmates { class, student, own: &own };
-        let mut search = Search::new(tests.iter().collect(), &[2], classmates, Duration::from_secs(60));
+        let mut search = Search::new(tests.iter().collect(), &[2], classmates, Duration::from_mins(1));
         search.try_mutants(&Scripted(script), &mutants, &mut Random::new(0, Purpose::Workload))?;
         let mut answers = Vec::new();
         for catch in search.into_found() {

@@ -53,8 +53,7 @@ impl Violation {
         }
 
         let values = report[1..].iter().take_while(|line| !line.starts_with("  seed: "));
-        let values: Vec<&str> =
-            values.map(|line| line.strip_prefix("  ").unwrap_or(line)).take(MAX_LINES).collect();
+        let values: Vec<&str> = values.map(|line| line.trim_prefix("  ")).take(MAX_LINES).collect();
         let replay = report.iter().find_map(|line| line.strip_prefix("  replay: "));
 
         let mut run = Vec::new();

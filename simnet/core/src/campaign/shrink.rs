@@ -721,7 +721,7 @@ mod tests {
         let reached = |sim: &Sim<Counter>| {
             nodes.iter().any(|node| sim.process(*node).is_some_and(|counter| counter.last >= goal))
         };
-        if sim.run_until(Duration::from_secs(3600), reached) {
+        if sim.run_until(Duration::from_hours(1), reached) {
             sim.violate(Violation::new("the count stays below the goal", "a lower count", goal.to_string()));
         }
         sim
@@ -813,7 +813,7 @@ mod tests {
         assert_eq!(shrink_count_to(12, Budget::shared_by(1)).stopped_by, None);
         // Only the search sees the expired limit. It would abort the runs too.
         let run = |trial: Trial| -> Option<Box<dyn Run>> {
-            Some(Box::new(work_limit::with_timeout(Duration::from_secs(3600), || count_to(12, &trial))))
+            Some(Box::new(work_limit::with_timeout(Duration::from_hours(1), || count_to(12, &trial))))
         };
         let short = work_limit::with_timeout(Duration::ZERO, || {
             shrink(3, "the count stays below the goal", Budget::shared_by(1), &run)

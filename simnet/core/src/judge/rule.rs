@@ -32,7 +32,7 @@ pub fn expect_ok<T, E: Debug>(rule: impl Display, expected: &str, got: Result<T,
 /// backslashes are not doubled.
 fn format_value(value: &impl Debug) -> String {
     let code = format!("{value:?}");
-    let Some(escaped) = code.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) else { return code };
+    let Some(escaped) = code.strip_circumfix('"', '"') else { return code };
 
     // A raw string cannot show any other escape, such as that of a newline.
     let pieces: Vec<&str> = escaped.split(r"\\").collect();

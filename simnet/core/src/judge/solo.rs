@@ -26,7 +26,7 @@ pub struct Sent<M> {
 pub type Reaction<P> = (<P as Process>::Timer, Vec<Sent<<P as Process>::Message>>);
 
 /// How far the wall clock jumps before each handler, with [`Solo::with_jumping_clock`].
-const CLOCK_JUMP: Duration = Duration::from_secs(3_600);
+const CLOCK_JUMP: Duration = Duration::from_hours(1);
 
 /// A test harness that runs one process with its storage and timers.
 ///

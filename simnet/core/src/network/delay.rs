@@ -185,7 +185,7 @@ impl FromStr for Delay {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if let Some(mean) = text.trim().strip_prefix("exp(").and_then(|rest| rest.strip_suffix(')')) {
+        if let Some(mean) = text.trim().strip_circumfix("exp(", ')') {
             return Ok(Delay::Exponential { mean_us: parse_us(mean)? });
         }
         match text.split_once("..") {

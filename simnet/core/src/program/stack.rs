@@ -499,10 +499,7 @@ impl Stack {
 
     /// Removes the connections that finished at least [`LINGER_US`] ago.
     pub fn remove_expired(&mut self, now: u64) {
-        while let Some(&(expires_at, key)) = self.finished.front()
-            && expires_at <= now
-        {
-            self.finished.pop_front();
+        while let Some((_, key)) = self.finished.pop_front_if(|(expires_at, _)| *expires_at <= now) {
             let Some(connection) = self.connections.remove(&key) else { continue };
             // A newer connection may have taken over the link.
             if self.links.get(&connection.link) == Some(&key) {

@@ -567,7 +567,7 @@ mod tests {
         }
 
         fn receive(&mut self, _from: NodeId, (): (), ctx: &mut Context<'_, Self>) {
-            ctx.set_timer((), Duration::from_secs(3600));
+            ctx.set_timer((), Duration::from_hours(1));
             ctx.send(ctx.me(), ());
         }
 

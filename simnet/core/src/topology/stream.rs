@@ -336,9 +336,7 @@ impl Streamed {
         let (one_way_us, is_detour) = self.routed.delay_us(ends, now_us);
         let mut path = Path { routed: &mut self.routed, random, ends, now_us, one_way_us, was_cut: false };
         let connection = self.connections.entry(ends).or_default();
-        while connection.messages.front().is_some_and(|message| message.delivered_us <= now_us) {
-            connection.messages.pop_front();
-        }
+        while connection.messages.pop_front_if(|message| message.delivered_us <= now_us).is_some() {}
 
         let had_losses = !connection.losses.is_empty();
         connection.messages.push_back(Scheduled { id, received_us: 0, delivered_us: 0 });

@@ -45,10 +45,10 @@ use std::thread;
 use std::time::Duration;
 
 /// The timeout for one command. It allows for building the `course` tool on a slow, busy machine.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(1200);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// The timeout for each line of output from a background terminal.
-const LINE_TIMEOUT: Duration = Duration::from_secs(300);
+const LINE_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A lab's handout, together with the binary that its transcripts run.
 #[derive(Clone, Debug)]

@@ -36,7 +36,7 @@ use std::time::{Duration, Instant};
 
 /// The limit of every wait for something that must happen. It only keeps a broken program from hanging its
 /// test, so it is far longer than any step takes on a busy machine.
-pub const TIMEOUT: Duration = Duration::from_secs(120);
+pub const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// How long [`wait_for`] sleeps between two checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

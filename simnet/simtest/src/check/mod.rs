@@ -122,7 +122,7 @@ impl Positions {
             lines.push(call.invocation.line);
         }
         lines.sort_unstable();
-        let has_shared_line = lines.windows(2).any(|pair| pair[0] == pair[1]);
+        let has_shared_line = lines.array_windows().any(|[first, second]| first == second);
         if has_shared_line { Positions::Indices } else { Positions::Lines }
     }
 

@@ -53,7 +53,7 @@ pub(super) fn sort(calls: &[Call]) -> Option<Sorted> {
         }
     }
     events.sort_by_key(|timed| timed.event.index);
-    let line = events.windows(2).find(|pair| pair[1].time < pair[0].time)?[1].event.line;
+    let line = events.array_windows().find(|[earlier, later]| later.time < earlier.time)?[1].event.line;
 
     let mut ranks = vec![0; events.last()?.event.index as usize + 1];
     events.sort_by_key(|timed| timed.time);

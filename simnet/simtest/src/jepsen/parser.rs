@@ -148,9 +148,9 @@ impl<'a> Parser<'a> {
         }
 
         entries.sort();
-        for pair in entries.windows(2) {
-            if pair[0].0 == pair[1].0 {
-                return Err(self.error(format!("a map has the key {} twice", pair[0].0.excerpt())));
+        for [(key, _), (next_key, _)] in entries.array_windows() {
+            if key == next_key {
+                return Err(self.error(format!("a map has the key {} twice", key.excerpt())));
             }
         }
         Ok(Datum::Map(entries.into()))
@@ -211,7 +211,7 @@ fn scalar(word: &str) -> Datum {
         return Datum::Nil;
     }
     // The suffix N marks an integer of arbitrary precision, which equals the same integer without it.
-    match word.strip_suffix('N').unwrap_or(word).parse() {
+    match word.trim_suffix('N').parse() {
         Ok(integer) => Datum::Integer(integer),
         Err(_) => Datum::Literal(word.into()),
     }

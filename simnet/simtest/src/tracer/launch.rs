@@ -14,7 +14,6 @@ use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use rustix::process::{TimeStampCounterReadability, set_time_stamp_counter_readability};
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter, TargetArch};
-use std::convert::Infallible;
 use std::ffi::OsString;
 use std::io::{PipeReader, PipeWriter, Read, Write};
 use std::os::unix::process::CommandExt;
@@ -113,9 +112,7 @@ pub(crate) fn run_launcher(args: impl Iterator<Item = OsString>) -> ! {
     std::process::exit(127)
 }
 
-fn execute(
-    mut args: impl Iterator<Item = OsString>,
-) -> std::result::Result<Infallible, Box<dyn std::error::Error>> {
+fn execute(mut args: impl Iterator<Item = OsString>) -> std::result::Result<!, Box<dyn std::error::Error>> {
     let mut command = Command::new(args.next().ok_or("the launcher needs a program")?);
     command.args(args);
     // These calls are unbuffered, because the program inherits both streams.

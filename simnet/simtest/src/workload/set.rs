@@ -96,8 +96,8 @@ pub(super) fn check(
         let values: Option<Vec<i64>> = read.result(names.values, "a list of integers")?;
         let mut values = values.unwrap_or_default();
         values.sort_unstable();
-        if let Some(pair) = values.windows(2).find(|pair| pair[0] == pair[1]) {
-            duplicate.get_or_insert_with(|| format!("a read returned {} more than once: {read}", pair[0]));
+        if let Some([repeated, _]) = values.array_windows().find(|[first, second]| first == second) {
+            duplicate.get_or_insert_with(|| format!("a read returned {repeated} more than once: {read}"));
         }
         values.dedup();
         observe(&mut elements, read, &values)?;

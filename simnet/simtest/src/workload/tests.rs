@@ -381,7 +381,7 @@ fn written_values_are_unique_and_unordered() {
         let case = generate(flags, 0);
         let values: Vec<u64> =
             case.requests.iter().filter_map(|planned| planned.request.field(field)).collect();
-        let descents = values.windows(2).filter(|pair| pair[0] > pair[1]).count();
+        let descents = values.array_windows().filter(|[first, second]| first > second).count();
         assert!(descents > values.len() / 3, "{values:?}");
         assert_eq!(BTreeSet::from_iter(&values).len(), values.len());
     }

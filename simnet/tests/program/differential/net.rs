@@ -70,7 +70,7 @@ fn simulate<F: Future<Output = io::Result<Log>> + 'static>(
     let mut programs = Programs::new();
     programs.node("host", move || async move { program().await.map(output) });
     let mut sim = crate::sim(&programs);
-    sim.run_for(Duration::from_secs(60));
+    sim.run_for(Duration::from_mins(1));
     assert_eq!(sim.violation(), None, "in {name}");
     crate::values(&sim).pop().unwrap_or_else(|| panic!("{name} does not finish: {}", sim.stall_report()))
 }
@@ -85,7 +85,7 @@ fn compare<F: Future<Output = io::Result<Log>> + 'static>(programs: impl Iterato
     while programs.peek().is_some() {
         let spawn = |(name, simulated, real)| (name, simulated, runtime.spawn_local(real));
         for (name, simulated, real) in programs.by_ref().take(BATCH).map(spawn).collect::<Vec<_>>() {
-            let real = runtime.block_on(async { tokio::time::timeout(Duration::from_secs(60), real).await });
+            let real = runtime.block_on(async { tokio::time::timeout(Duration::from_mins(1), real).await });
             let real = real.expect("the program finishes").expect("the program does not panic");
             let real = real.unwrap_or_else(|error| panic!("{name} fails on the real tokio: {error}"));
             results += real.iter().filter(|line| line.contains(" => ")).count();

@@ -5,6 +5,7 @@ use crate::front::replicated::calls::Calls;
 use crate::front::replicated::encoded::Encoded;
 use crate::message::Refusal;
 use crate::store::{Command, Op, Response, Store};
+use std::assert_matches;
 use tokio::task::JoinHandle;
 
 type Service = Encoded<Store>;
@@ -82,5 +83,5 @@ async fn expiry_of_the_only_copy_opens_another_session() {
     assert_eq!(script.answer(Reply::Opened { session: 2 }).await, Ask::Open);
 
     let (_, ask) = script.next_request().await;
-    assert!(matches!(&ask, Ask::Do { serial, .. } if serial.session == 2), "{ask:?}");
+    assert_matches!(&ask, Ask::Do { serial, .. } if serial.session == 2);
 }

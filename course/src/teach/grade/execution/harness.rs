@@ -41,7 +41,7 @@ pub fn module(text: &str, file: &str, names: &BTreeSet<&str>) -> Result<String> 
             out.push_str(&tokio_main_attribute(arguments));
             continue;
         }
-        let function = code.strip_prefix("async ").unwrap_or(code);
+        let function = code.trim_prefix("async ");
         if is_test
             && let Some(name) = function.strip_prefix("fn ").and_then(|rest| rest.split(['(', '<']).next())
         {

@@ -136,7 +136,7 @@ impl Setup {
             },
             times: BTreeMap::new(),
             reduced_times: BTreeMap::new(),
-            total: Duration::from_secs(1_800),
+            total: Duration::from_mins(30),
             external_limits: None,
             variables: test_variables(lab, first_seed),
         }

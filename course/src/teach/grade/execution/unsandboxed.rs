@@ -29,7 +29,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The default time for all tests of one submission. It suffices for two tests that hang, besides the others.
-const DEFAULT_TOTAL: Duration = Duration::from_secs(900);
+const DEFAULT_TOTAL: Duration = Duration::from_mins(15);
 
 /// Returns a need of the graded tests of `lab` that the sandbox cannot meet, if there is one.
 pub fn need_outside_sandbox(lab: &Lab) -> Option<&String> {

@@ -340,10 +340,10 @@ impl Termination {
 
 /// Whether the effective user is root. Always false on platforms other than Unix.
 pub(crate) fn is_root() -> bool {
-    #[cfg(unix)]
-    return rustix::process::geteuid().is_root();
-    #[cfg(not(unix))]
-    false
+    cfg_select! {
+        unix => rustix::process::geteuid().is_root(),
+        _ => false,
+    }
 }
 
 #[cfg(test)]

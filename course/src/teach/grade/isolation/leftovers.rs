@@ -15,7 +15,7 @@ use std::time::Duration;
 pub const MARKER_VAR: &str = "COURSE_GRADED_RUN";
 
 /// How long the processes may take to end by themselves.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -374,7 +374,7 @@ const DEVICES: [(&str, u32); 5] = [("null", 3), ("zero", 5), ("full", 7), ("rand
 
 /// Converts a path inside the sandbox to the corresponding path on the host.
 fn host_path(root: &Path, path: &Path) -> PathBuf {
-    root.join(path.strip_prefix("/").unwrap_or(path))
+    root.join(path.trim_prefix("/"))
 }
 
 /// Writes an `/etc/hosts` that resolves `localhost` to two addresses, which a test of lab 00 needs.

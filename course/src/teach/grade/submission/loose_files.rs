@@ -246,7 +246,7 @@ fn directory_name(path: &str) -> Option<&str> {
 /// `log-1.rs`.
 pub fn split_upload_number(path: &str) -> (String, u32) {
     let name = path.rsplit('/').next().unwrap_or(path);
-    let (stem, number) = repeated(name.strip_suffix(".rs").unwrap_or(name));
+    let (stem, number) = repeated(name.trim_suffix(".rs"));
     (format!("{stem}.rs"), number)
 }
 

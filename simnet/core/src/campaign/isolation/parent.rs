@@ -18,7 +18,7 @@ use std::time::Duration;
 /// The number of lines of output that are shown for a process that has ended without an outcome.
 const MAX_LAST_LINES: usize = 10;
 /// The time after which a trial replay is killed. The test's setup may be waiting for a lock that its parent holds.
-const REPLAY_TIMEOUT: Duration = Duration::from_secs(60);
+const REPLAY_TIMEOUT: Duration = Duration::from_mins(1);
 /// The invariant that is violated if a process ends before its run starts.
 pub(super) const REACHES_CAMPAIGN: &str = "a fresh process reaches the campaign";
 

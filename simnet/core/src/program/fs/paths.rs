@@ -19,10 +19,10 @@ pub(super) fn fail<T>(code: i32) -> Result<T> {
 }
 
 pub(super) fn os_string(bytes: &[u8]) -> OsString {
-    #[cfg(unix)]
-    return std::os::unix::ffi::OsStringExt::from_vec(bytes.to_vec());
-    #[cfg(not(unix))]
-    return String::from_utf8_lossy(bytes).into_owned().into();
+    cfg_select! {
+        unix => std::os::unix::ffi::OsStringExt::from_vec(bytes.to_vec()),
+        _ => String::from_utf8_lossy(bytes).into_owned().into(),
+    }
 }
 
 /// Returns the bytes of `path`, or the error with which any system call rejects it.

@@ -48,7 +48,7 @@ fn is_formula(piece: &str) -> bool {
 }
 
 fn is_number(text: &str) -> bool {
-    let number = text.strip_suffix('%').unwrap_or(text);
+    let number = text.trim_suffix('%');
     // Rust also parses `-inf` and `-nan`.
     number.contains(|c: char| c.is_ascii_digit()) && number.parse::<f64>().is_ok()
 }

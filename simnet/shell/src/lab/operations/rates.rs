@@ -54,9 +54,9 @@ impl TimeSeries {
         edges.dedup();
 
         let mut rates = Vec::new();
-        for pair in edges.windows(2) {
-            let period_us = pair[0] as u64 * self.bin_us..pair[1] as u64 * self.bin_us;
-            rates.push(Rate { period_us, count: self.completions[pair[0]..pair[1]].iter().sum() });
+        for &[first, end] in edges.array_windows() {
+            let period_us = first as u64 * self.bin_us..end as u64 * self.bin_us;
+            rates.push(Rate { period_us, count: self.completions[first..end].iter().sum() });
         }
         rates
     }
@@ -65,9 +65,9 @@ impl TimeSeries {
 /// Returns the usual time from one burst of completions to the next. `busy` has the times with a completion.
 fn usual_pause(busy: &[usize], end: usize) -> usize {
     let mut longest = vec![0; PAUSE_SAMPLES];
-    for pair in busy.windows(2) {
-        let part = pair[1] * PAUSE_SAMPLES / end;
-        longest[part] = longest[part].max(pair[1] - pair[0]);
+    for &[previous, next] in busy.array_windows() {
+        let part = next * PAUSE_SAMPLES / end;
+        longest[part] = longest[part].max(next - previous);
     }
     longest.retain(|pause| *pause > 0);
     longest.sort_unstable();

@@ -215,6 +215,7 @@ impl Rows {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     /// Applies lines such as `b @ok x 1 7`, where `b` is the node and 7 the time. Returns the rows and the errors.
     fn apply(lines: &[&str]) -> Vec<String> {
@@ -274,7 +275,7 @@ mod tests {
             }
 
             let (_, notes) = rows.finish(None);
-            assert!(matches!(&notes[..], [only] if only.contains("concerns 2 reports")), "{notes:?}");
+            assert_matches!(&notes[..], [only] if only.contains("concerns 2 reports"));
         }
     }
 
@@ -294,7 +295,7 @@ mod tests {
             ("a @start gap 1", "the kind"),
             ("a @ok x 1", "no pending"),
         ] {
-            assert!(matches!(&apply(&[line])[..], [only] if only.starts_with(error)), "{line}");
+            assert_matches!(&apply(&[line])[..], [only] if only.starts_with(error), "{line}");
         }
     }
 }

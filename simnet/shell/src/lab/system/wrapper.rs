@@ -15,7 +15,6 @@ use serde::Deserialize;
 use simnet_core::delay::Micros;
 use simnet_core::text::warn;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::future::pending;
 use std::net::SocketAddr;
 use std::process::{Command, ExitStatus, Stdio};
@@ -149,7 +148,7 @@ struct Program {
 
 impl Program {
     /// Probes the program until it exits. Returns only if the run cannot continue.
-    async fn watch(&mut self, shell: &Shell<'_>, is_awaited: bool) -> Result<Infallible> {
+    async fn watch(&mut self, shell: &Shell<'_>, is_awaited: bool) -> Result<!> {
         let status = tokio::select! {
             status = self.child.wait() => status?,
             Err(error) = shell.run_probes(is_awaited) => return Err(error),
@@ -265,7 +264,7 @@ impl<'a> Shell<'a> {
     }
 
     /// Reports when the program is ready, if it `is_awaited`, and then each change of its leadership.
-    async fn run_probes(&self, is_awaited: bool) -> Result<Infallible> {
+    async fn run_probes(&self, is_awaited: bool) -> Result<!> {
         let mut is_leader = false;
         if is_awaited {
             self.await_ready().await?;

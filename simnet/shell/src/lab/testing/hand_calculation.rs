@@ -5,6 +5,7 @@ use crate::lab::result::is_partial;
 use crate::lab::result::outcome::{self, Outcome};
 use simnet_core::delay::Micros;
 use simnet_core::random::{Purpose, Random};
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::process::Command;
@@ -82,7 +83,7 @@ impl Logged {
         let output = run.output().unwrap_or_else(|error| panic!("could not start {run:?}: {error}"));
         let stdout = String::from_utf8_lossy(&output.stdout);
         let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(matches!(output.status.code(), Some(0 | 1 | 3)), "{experiment}\n{stdout}\n{stderr}");
+        assert_matches!(output.status.code(), Some(0 | 1 | 3), "{experiment}\n{stdout}\n{stderr}");
 
         let report = outcome::parse(outcome::line(&stdout).unwrap_or_default())
             .expect("the last line should be the report");

@@ -123,10 +123,10 @@ impl Default for Limits {
 
 /// Returns this process's limit on open files.
 fn open_file_limit() -> usize {
-    #[cfg(unix)]
-    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-    #[cfg(not(unix))]
-    let limit: Option<u64> = None;
+    let limit: Option<u64> = cfg_select! {
+        unix => rustix::process::getrlimit(rustix::process::Resource::Nofile).current,
+        _ => None,
+    };
     match limit {
         Some(limit) => usize::try_from(limit).unwrap_or(usize::MAX),
         None => usize::MAX,
@@ -595,7 +595,7 @@ impl Warnings {
     fn warn(&mut self, line: &dyn fmt::Display) {
         let now = Instant::now();
         let (window_start, count) = match self.minute {
-            Some((start, count)) if now - start < Duration::from_secs(60) => (start, count),
+            Some((start, count)) if now - start < Duration::from_mins(1) => (start, count),
             _ => (now, 0),
         };
         self.minute = Some((window_start, count.saturating_add(1)));

@@ -81,10 +81,10 @@ fn shrink_reserve(directory: &Path, bytes: u64) -> bool {
 /// Returns the free space on the file system of `directory` in bytes, or `None` if it is unknown.
 #[cfg_attr(not(unix), allow(unused_variables))]
 fn free_bytes(directory: &Path) -> Option<u64> {
-    #[cfg(unix)]
-    return rustix::fs::statvfs(directory).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-    #[cfg(not(unix))]
-    None
+    cfg_select! {
+        unix => rustix::fs::statvfs(directory).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
+        _ => None,
+    }
 }
 
 /// Returns the size of a file in bytes, or 0 if it does not exist.

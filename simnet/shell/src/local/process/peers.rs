@@ -52,7 +52,7 @@ impl FromStr for Host {
             Ok(port) if port > 0 => port,
             _ => return Err(wrong("the port must be 1–65535")),
         };
-        let name = match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')) {
+        let name = match name.strip_circumfix('[', ']') {
             Some(name) if name.parse::<IpAddr>().is_ok_and(|address| address.is_ipv6()) => name,
             Some(_) => return Err(wrong("brackets are for IPv6 addresses")),
             None if name.contains(':') => return Err(wrong("an IPv6 address must be in brackets")),

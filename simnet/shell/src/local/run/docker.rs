@@ -29,7 +29,7 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 /// The timeout for one `docker` command.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 /// The label on every object that a run creates. Its value is the run directory.
 const LABEL: &str = "simnet.run";
 /// The number of attempts to create the network, because another run may claim the subnet first.

@@ -136,7 +136,7 @@ fn write_input(child: &mut Child, input: &str) {
 mod tests {
     use super::*;
 
-    const LONG: Duration = Duration::from_secs(120);
+    const LONG: Duration = Duration::from_mins(2);
 
     fn shell(script: &str) -> Command {
         let mut command = Command::new("sh");

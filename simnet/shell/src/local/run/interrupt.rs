@@ -65,7 +65,7 @@ mod tests {
             assert_eq!(interrupt.exit_during(|| 7), 7);
             kill_process(getpid(), Signal::TERM).unwrap();
             let (_sender, never) = std::sync::mpsc::channel::<()>();
-            let _ = interrupt.exit_during(|| never.recv_timeout(std::time::Duration::from_secs(60)));
+            let _ = interrupt.exit_during(|| never.recv_timeout(std::time::Duration::from_mins(1)));
             return;
         }
         let mut child = process::Command::new(std::env::current_exe().unwrap());

@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 const MAX_PRINTED_BYTES: usize = 1 << 20;
 
 /// How long to wait for each node to start listening. Containers start slowly on a busy machine.
-pub(super) const LISTEN_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const LISTEN_TIMEOUT: Duration = Duration::from_mins(1);
 /// The delay between all nodes listening and the start of the run, during which each node opens its storage.
 const START_DELAY: Duration = Duration::from_millis(40);
 /// The additional start delay per node.

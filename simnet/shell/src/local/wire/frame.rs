@@ -240,6 +240,7 @@ mod tests {
     use super::*;
     use crate::local::wire::mutation::Mutations;
     use proptest::prelude::*;
+    use std::assert_matches;
 
     fn envelope() -> Frame {
         Frame::Letter(Envelope { from: NodeId(2), id: 300, clock: vec![1, 0, 200], message: b"ask".to_vec() })
@@ -291,7 +292,7 @@ mod tests {
     fn another_protocol_is_rejected_at_its_first_byte() {
         let mut decoder = Decoder::default();
         decoder.push(b"G");
-        assert!(matches!(decoder.next(), Err(FrameError::NotAFrame { .. })));
+        assert_matches!(decoder.next(), Err(FrameError::NotAFrame { .. }));
     }
 
     #[test]

@@ -426,6 +426,7 @@ fn pong(command: &[u8]) -> Option<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn unsupported_socket_types_are_refused_by_name() {
@@ -450,7 +451,7 @@ mod tests {
             for types in [["STREAM", "PUB"], ["PUB", "STREAM"]] {
                 let twice = ready(&[(names[0], types[0].as_bytes()), (names[1], types[1].as_bytes())]);
                 let all = [&handshake("PUB")[..GREETING], &twice].concat();
-                assert!(matches!(read_all(&all), Err(ZmtpError::SocketType { .. })), "{names:?} {types:?}");
+                assert_matches!(read_all(&all), Err(ZmtpError::SocketType { .. }), "{names:?} {types:?}");
             }
         }
     }

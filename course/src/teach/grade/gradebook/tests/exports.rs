@@ -245,7 +245,7 @@ fn an_entered_zero_is_kept_although_a_zero_was_exported_earlier() {
 
     // The instructor imports the 6, enters a 0, and downloads a roster that has the same text as the last one.
     let download = fs::File::options().write(true).open(results.folder.path().join("export.csv")).unwrap();
-    let later = download.metadata().unwrap().modified().unwrap() + std::time::Duration::from_secs(60);
+    let later = download.metadata().unwrap().modified().unwrap() + std::time::Duration::from_mins(1);
     download.set_modified(later).unwrap();
     for flags in [with_roster(&roster), Flags::default()] {
         let warnings = results.run(&[(ADA, 3)], flags).unwrap();

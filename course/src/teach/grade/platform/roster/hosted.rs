@@ -38,7 +38,7 @@ impl Roster {
     /// Returns the name of an upload without the [common prefix](Self::find_common_prefix).
     pub fn without_prefix(&self, upload: &str) -> String {
         let upload = normalized(upload);
-        upload.strip_prefix(&self.prefix).unwrap_or(&upload).to_owned()
+        upload.trim_prefix(&self.prefix).to_owned()
     }
 
     /// Returns the student who agrees best with `submitter`, unless none agrees or several agree equally well.

@@ -201,7 +201,7 @@ fn cleaned(cell: &str) -> String {
 
 /// Returns the text in a formula such as `="1001"`.
 fn text_formula(cell: &str) -> Option<&str> {
-    cell.strip_prefix("=\"")?.strip_suffix('"').filter(|text| !text.contains('"'))
+    cell.strip_circumfix("=\"", '"').filter(|text| !text.contains('"'))
 }
 
 /// Returns the digits of a Canvas ID that a spreadsheet may have formatted as `1,001` or `1001.00`.

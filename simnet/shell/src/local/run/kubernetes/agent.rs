@@ -16,7 +16,7 @@ pub(crate) const COMMAND: &str = "pod";
 /// The agent's error once its session has closed.
 pub(super) const DISCONNECTED: &str = "the driver has disconnected";
 /// How long the agent waits for its first request. A driver that has died before it could connect sends none.
-const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 /// The last line of an export, which shows that nothing was cut off.
 const END_OF_EXPORT: &str = "end\n";
 

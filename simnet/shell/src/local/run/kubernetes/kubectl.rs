@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The timeout of a command that only talks to the API server.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 /// Replaces [`COMMAND_TIMEOUT`] once the connection to the cluster is in doubt.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The page that the errors of this world refer to.

@@ -43,7 +43,7 @@ use std::thread;
 use std::time::Duration;
 
 /// The time within which all pods must be running. It includes pulling the image.
-const START_TIMEOUT: Duration = Duration::from_secs(180);
+const START_TIMEOUT: Duration = Duration::from_mins(3);
 /// How long a pod may lack a machine or quota, because the pods of an earlier run may still be releasing theirs.
 const SHORTAGE_GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// The time between two queries of the starting pods.
@@ -51,7 +51,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(400);
 /// The time that a kubelet may need to report that a pod has ended.
 const STATUS_DELAY: Duration = Duration::from_secs(5);
 /// The time allowed for copying the traces.
-const COPY_TIMEOUT: Duration = Duration::from_secs(600);
+const COPY_TIMEOUT: Duration = Duration::from_mins(10);
 /// The number of pods whose traces are copied at the same time.
 const PARALLEL_COPIES: usize = 8;
 

@@ -13,7 +13,7 @@ use std::thread;
 use std::time::Duration;
 
 /// How long to wait for an agent's first reply, which also waits for the connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+const CONNECT_TIMEOUT: Duration = Duration::from_mins(1);
 /// An agent that takes longer for a later reply counts as lost.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The number of round trips with which a clock is estimated.

@@ -11,12 +11,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 /// # Errors
 /// Fails if `host` is neither an IP address nor a name, so that a typo such as `127.0.0` opens no port to the network.
 pub fn listen_ip(host: &str) -> io::Result<IpAddr> {
-    let in_brackets = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let in_brackets = host.strip_circumfix('[', ']');
     if let Ok(ip) = in_brackets.unwrap_or(host).parse() {
         return Ok(ip);
     }
 
-    let name = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
+    let name = host.trim_suffix('.').to_ascii_lowercase();
     let last_label = name.rsplit('.').next().unwrap_or(&name);
     if !name.split('.').all(is_label) || last_label.chars().all(|c| c.is_ascii_digit()) {
         let problem = format!("expected an IP address or a host name, got `{host}`");

@@ -190,7 +190,7 @@ class Recorder:
         if event not in PROCESS_EVENTS:
             return
         modules = [frame.filename for frame in traceback.extract_stack() if frame.name == "<module>"]
-        if not modules or not modules[-1].startswith(LIBRARIES):
+        if not modules or modules[-1] == str(self.path) or not modules[-1].startswith(LIBRARIES):
             self.refuse_command(arguments[PROCESS_EVENTS[event]])
 
     def refuse_command(self, command: Any) -> NoReturn:

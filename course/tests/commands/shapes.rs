@@ -16,6 +16,7 @@ pub(crate) fn course(line: &str, more: &[&str]) -> CommandOutput {
     let package = match arguments[1] {
         "06" => "lab-coordination",
         "07" => "lab-paxos",
+        "10" => "lab-raft",
         "12" => "lab-pubsub",
         "14" => "lab-shards",
         _ => "lab-zmq",

@@ -176,16 +176,40 @@ fn operations_cannot_replace_the_runs() {
 }
 
 #[test]
-fn part_of_a_study_accepts_the_pins_of_the_whole() {
+fn unused_pin_is_accepted_unless_a_node_lacks_one() {
+    let part = "run 12 --experiment 12-pubsub/experiments/project.toml --sweep roles.way=direct";
+
+    course(part, &[]).expect(0, &["1 of 1"]);
+    course(part, &["--sweep", "roles.subscribers=2,3"]).expect_usage_error(&["got `b*`", "or also pin sub3"]);
+}
+
+#[test]
+fn study_counts_the_runs_without_a_failover() {
+    // At 1 ms, nobody leads yet.
+    let study = "run 06 --experiment 06-coordination/experiments/election.toml --runs 2";
+
+    let output = course(study, &["--sweep", "topology.cuts[0].at=1ms,2500ms"]);
+
+    output.expect(0, &["2 of 4 runs have no `failover`"]);
+}
+
+#[test]
+fn cut_of_rafts_leader_equals_its_isolation() {
     let files = Files::new();
-    let experiment =
-        files.experiment("roles.way = 'direct'\ntopology.hosts = 6\nplacement.hosts.h6 = ['b1']");
-    let part = format!("run 12 --experiment {experiment} --sweep roles.way=direct");
-    course(&part, &[]).expect_usage_error(&["got `b1`"]);
+    let cluster = "roles = { requests = 150, every = '10ms' }\ntopology.delay = '2ms'\n";
+    let times = |more: &str| {
+        report("run 10 --experiment", &[&files.experiment(&format!("{cluster}{more}"))])["times"].take()
+    };
+    let isolated = times(
+        "faults = [{ fault = 'isolate', node = 'leader', at = '1s', late = 'in_order', duration = '1s' }]",
+    );
+    // The member mN is on the host hN.
+    let host = isolated["leaders"][0]["node"].as_str().unwrap().replace('m', "h");
 
-    files.study(&format!("{part},broker"));
+    let cut = times(&format!("topology.cuts = [{{ link = '{host}-s1', at = '1s', duration = '1s' }}]"));
 
-    files.study(&format!("{part} --runs 2"));
+    assert_eq!(cut["latencies"]["failover"]["count"], 1);
+    assert_eq!(cut["latencies"]["failover"], isolated["latencies"]["failover"]);
 }
 
 #[test]

@@ -73,11 +73,11 @@ pub fn all(
         sweep::set(&mut base, QUANTILES, "true", false)?;
     }
 
-    let mut expanded = expand(request, program, &base, sweeps, saved, folder)?;
+    let mut expanded = expand(request, program, &base, sweeps, folder)?;
     let CommonFactor { needed, base } =
         timeouts::common_factor(request, program, &base, sweeps, &expanded.combinations, saved)?;
     if let Some(base) = base {
-        expanded = expand(request, program, &base, sweeps, saved, folder)?;
+        expanded = expand(request, program, &base, sweeps, folder)?;
     }
     for (combination, needed_factor) in expanded.combinations.iter_mut().zip(needed) {
         combination.needed_factor = needed_factor;
@@ -98,7 +98,6 @@ fn expand(
     program: &Path,
     base: &Experiment,
     sweeps: &[Sweep],
-    saved: &[Row],
     folder: &Path,
 ) -> Result<Expanded> {
     let Request { args, subject, file, .. } = request;
@@ -160,8 +159,7 @@ fn expand(
     {
         unswept_nodes = node_names(unswept.list.as_ref());
     }
-    let notes =
-        placement::prepare(&combinations, &unswept_nodes, !saved.is_empty(), sweeps, args.link.as_ref())?;
+    let notes = placement::prepare(&combinations, &unswept_nodes, sweeps, args.link.as_ref())?;
     Ok(Expanded { combinations, notes })
 }
 

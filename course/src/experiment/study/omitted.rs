@@ -1,6 +1,7 @@
 //! Says how many operations the latencies of a table or figure omit, because they never completed.
 
 use super::points::Points;
+use super::table::Row;
 use course_run::measures::{OMITTED, latency_of};
 use course_run::show;
 use simnet::lab::operations::FAILOVER;
@@ -29,7 +30,7 @@ pub fn sentences<'a>(points: &Points<'_>, shown: impl IntoIterator<Item = &'a st
 
     let mut latencies = BTreeSet::new();
     for name in shown {
-        if all_latencies.iter().any(|latency| latency == latency_of(name)) {
+        if latency_of(name) == FAILOVER || all_latencies.iter().any(|latency| latency == latency_of(name)) {
             latencies.insert(latency_of(name));
         } else if ["p50", "p90", "p99", "max"].iter().any(|suffix| name.ends_with(suffix)) {
             // A lab's own percentile, such as `humidity p50`, is computed from the operations of its first latency.
@@ -38,8 +39,10 @@ pub fn sentences<'a>(points: &Points<'_>, shown: impl IntoIterator<Item = &'a st
     }
 
     let mut sentences = Vec::new();
-    // A missing successor has a note of its own.
-    for latency in latencies.into_iter().filter(|latency| *latency != FAILOVER) {
+    if latencies.remove(FAILOVER) {
+        sentences.extend(without_failover(points));
+    }
+    for latency in latencies {
         let own_count = format!("{latency}{OMITTED}");
         let mut total = 0;
         let mut parts = Vec::new();
@@ -65,6 +68,21 @@ pub fn sentences<'a>(points: &Points<'_>, shown: impl IntoIterator<Item = &'a st
         sentences.push(sentence + ".");
     }
     sentences
+}
+
+/// Returns the sentence on the finished runs that have no failover. One whose leader had no successor has a note instead.
+fn without_failover(points: &Points<'_>) -> Option<String> {
+    let rows = points.all.iter().flat_map(|point| &point.rows);
+    let unreached = format!("{FAILOVER}{OMITTED}");
+    let has_none = |row: &Row| row.measure(FAILOVER).is_none() && row.measure(&unreached).unwrap_or(0) == 0;
+    let count = rows.clone().filter(|row| row.is_finished() && has_none(row)).count();
+    if count == 0 {
+        return None;
+    }
+    Some(format!(
+        "{count} of {} runs have no `{FAILOVER}`, because no fault or cut has replaced a leader. They count as not reached.",
+        rows.count()
+    ))
 }
 
 /// Returns the [`sentences`] as lines that follow a table.

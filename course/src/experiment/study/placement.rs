@@ -13,15 +13,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 /// Prepares the experiment file of each combination, and returns a note for each way in which the network
-/// makes the results misleading. `other_nodes` are those of the experiment before any key is swept. If the study
-/// `is_resumed`, its saved runs have shown that each pin names a node.
+/// makes the results misleading. `other_nodes` are those of the experiment before any key is swept.
 ///
 /// # Errors
 /// Fails if one of `sweeps` has several values, and the experiment overrides its key.
 pub fn prepare(
     combinations: &[Combination],
     other_nodes: &[Name],
-    is_resumed: bool,
     sweeps: &[Sweep],
     link: Option<&LinkDefaults>,
 ) -> Result<Vec<String>> {
@@ -32,7 +30,7 @@ pub fn prepare(
     let mut sites = Sites::default();
     for combination in combinations {
         let mut file: Value = serde_json::from_slice(&fs::read(&combination.experiment)?)?;
-        unpin_absent_nodes(&mut file, &combination.nodes, |pin| is_resumed || names_any(pin, &known));
+        unpin_absent_nodes(&mut file, &combination.nodes, &known);
         fs::write(&combination.experiment, file.to_string())?;
 
         // The run itself reports an invalid placement.
@@ -77,13 +75,13 @@ fn names_any(pattern: &str, nodes: &[Name]) -> bool {
     nodes.iter().any(|node| links::pins(pattern, node))
 }
 
-/// Removes each pin that `is_known` to name a node, but none of these `nodes`. Another pin may be a mistake,
-/// and is kept so that the run checks it.
-fn unpin_absent_nodes(file: &mut Value, nodes: &[Name], is_known: impl Fn(&str) -> bool) {
+/// Removes the pins of `known` nodes that this cluster lacks. A pin that names no known node is a mistake,
+/// and is kept so that the run reports it.
+fn unpin_absent_nodes(file: &mut Value, nodes: &[Name], known: &[Name]) {
     let Some(Value::Object(hosts)) = file.pointer_mut("/placement/hosts") else { return };
     for pins in hosts.values_mut().filter_map(Value::as_array_mut) {
         pins.retain(|pin| match pin.as_str() {
-            Some(pattern) => names_any(pattern, nodes) || !is_known(pattern),
+            Some(pattern) => names_any(pattern, nodes) || !names_any(pattern, known),
             None => true,
         });
     }

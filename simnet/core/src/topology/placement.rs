@@ -79,12 +79,14 @@ impl Placement {
         }
 
         if let Some((host, pattern)) = unmatched
-            && host_of.contains(&None)
+            && let Some(unpinned) = host_of.iter().position(Option::is_none)
         {
             let hint = hint(pattern, names.iter().map(|name| &**name));
             return Err(format!(
-                "placement.hosts.{host} must name nodes of the cluster ({}), got `{pattern}`{hint}",
-                list_names(names)
+                "placement.hosts.{host} must name nodes of the cluster ({}), got `{pattern}`{hint}; \
+                 next: correct or remove that pin, or also pin {}",
+                list_names(names),
+                names[unpinned]
             ));
         }
         Ok(host_of)

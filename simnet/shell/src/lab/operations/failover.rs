@@ -143,7 +143,11 @@ impl Leaders {
         let &Replaced { from_us, partition, side, hit, successor } = leader;
         if leader.has_healed_first() {
             let (_, later) = self.split_at(from_us);
-            return !has_other_cause && !keeps_role(hit, later, partition.until_us, successor.from_us);
+            // A leader on the largest side may have resigned, while only its followers were cut off.
+            let is_cut_off = partition.sides.iter().any(|other| other != side && other.len() >= side.len());
+            return is_cut_off
+                && !has_other_cause
+                && !keeps_role(hit, later, partition.until_us, successor.from_us);
         }
         let is_outnumbered =
             partition.sides.iter().any(|other| other.contains(&successor.node) && other.len() > side.len());

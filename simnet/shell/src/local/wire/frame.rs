@@ -36,7 +36,6 @@ use simnet_core::checksum::crc32c;
 /// The version of the format that this code writes, and the only one it reads.
 pub const VERSION: u8 = 1;
 /// The maximum length of a body, in bytes. A longer one is rejected before any memory is allocated for it.
-/// Older builds with this format version send and accept at most 1 MiB.
 #[doc(hidden)]
 pub const MAX_BODY: usize = 8 << 20;
 

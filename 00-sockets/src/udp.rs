@@ -94,7 +94,7 @@ fn connected_socket(server: SocketAddr) -> io::Result<UdpSocket> {
 }
 
 /// Longer timeouts are reduced to this one, so that a deadline cannot overflow.
-const MAX_TIMEOUT: Duration = Duration::from_hours(576);
+const MAX_TIMEOUT: Duration = Duration::from_hours(24 * 24);
 
 /// A client of the byte-counting service, which retransmits unanswered requests.
 #[derive(Debug)]

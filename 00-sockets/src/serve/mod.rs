@@ -62,7 +62,7 @@ pub fn listen(address: SocketAddr, backlog: i32) -> io::Result<TcpListener> {
 }
 
 /// The longest timeout that `poll(2)` accepts on every system, rounded down to whole days.
-const MAX_IDLE_TIMEOUT: Duration = Duration::from_hours(576);
+const MAX_IDLE_TIMEOUT: Duration = Duration::from_hours(24 * 24);
 
 /// Serves connections with the concurrency model `model`, until the shutdown flag `house.stop` is set.
 ///

@@ -69,4 +69,4 @@ pub use recorder::{Counter, Gauge, Latency, Options, Recorder, Unstarted};
 pub use sink::{Delivered, MemorySink, Sink, SinkError, Taken};
 
 /// A longer timeout is shortened to these 100 years, because adding it to the current time could overflow.
-const MAX_TIMEOUT: std::time::Duration = std::time::Duration::from_hours(876000);
+const MAX_TIMEOUT: std::time::Duration = std::time::Duration::from_hours(100 * 365 * 24);

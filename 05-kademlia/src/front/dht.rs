@@ -43,7 +43,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The range into which the durations of [`Settings`] are moved, because the protocol multiplies and divides them.
 const MIN_SETTING: Duration = Duration::from_millis(1);
-const MAX_SETTING: Duration = Duration::from_hours(876000);
+const MAX_SETTING: Duration = Duration::from_hours(100 * 365 * 24);
 
 /// The number of joins that a receiver of [`Dht::joins`] may leave unread.
 const MAX_UNREAD_JOINS: usize = 256;

@@ -13,7 +13,7 @@ const NANOS_PER_SECOND: i128 = 1_000_000_000;
 /// seconds fits in an `i64`.
 const MAX_NANOS: i128 = i64::MAX as i128 * NANOS_PER_SECOND;
 /// The time that replaces a duration that would overflow: 30 years, as in tokio.
-const FAR_FUTURE: Duration = Duration::from_hours(262800);
+const FAR_FUTURE: Duration = Duration::from_hours(30 * 365 * 24);
 
 #[allow(clippy::disallowed_types, reason = "only differences to a fixed origin are used")]
 type StdInstant = std::time::Instant;

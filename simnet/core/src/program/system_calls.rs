@@ -16,7 +16,7 @@ use std::time::Duration;
 /// The monotonic clock at the start of a run. It is not 0, because programs subtract durations from the time.
 const UPTIME: Duration = Duration::from_secs(1_000_000);
 /// The most by which one blocking sleep advances the clocks, so that they cannot overflow: 1 year.
-const MAX_SLEEP: Duration = Duration::from_hours(8760);
+const MAX_SLEEP: Duration = Duration::from_hours(365 * 24);
 /// The number of times that a program reads a clock in one turn before it is assumed to be waiting in a busy loop.
 const MAX_CLOCK_READS: u32 = 10_000;
 /// The time that each further read takes, so that such a loop ends.

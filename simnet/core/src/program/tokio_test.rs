@@ -20,7 +20,7 @@ const FAULTS_VARIABLE: &str = "SIMNET_FAULTS";
 /// The faults that occur on a healthy machine, in a process that does not crash.
 const DEFAULT_FAULTS: [ProgramFault; 2] = [ProgramFault::ShortIo, ProgramFault::TaskOrder];
 /// The simulated time within which a test must finish: 10 years.
-const TIMEOUT: Duration = Duration::from_hours(87600);
+const TIMEOUT: Duration = Duration::from_hours(10 * 365 * 24);
 /// The number of events after which a test counts as stuck, although a periodic timer keeps it busy.
 const MAX_EVENTS: u64 = 2_000_000;
 /// For how many milliseconds simulated time follows real time while a real thread is running.

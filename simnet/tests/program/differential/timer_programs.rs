@@ -43,7 +43,7 @@ pub async fn arithmetic_on_instants() -> Transcript {
     let mut recorder = Recorder::new();
     let now = Instant::now();
     let nanosecond = Duration::from_nanos(1);
-    let year = Duration::from_hours(8760);
+    let year = Duration::from_hours(365 * 24);
     recorder.record("nanoseconds", (now + nanosecond) - now);
     recorder.record("saturation", now - (now + ms(1)));
     recorder.record("checked", now.checked_duration_since(now + nanosecond));

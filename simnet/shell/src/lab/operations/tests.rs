@@ -194,6 +194,7 @@ fn failovers(
             ..FaultSpan::new(node.to_string(), from_us, until_us)
         });
     }
+    partitions::add_partitions(&mut spans, None);
     leaders.failovers(&spans).into_iter().map(|Failover { from_us, until_us }| (from_us, until_us)).collect()
 }
 
@@ -226,6 +227,7 @@ fn partition_gives_a_failover_only_if_it_cuts_off_the_leader() {
     assert_eq!(failovers(&terms, &[(minority, 10, None)]), [(10, Some(40))]);
     assert_eq!(failovers(&terms, &[(minority, 10, Some(35))]), [(10, Some(40))]);
     assert_eq!(failovers(&terms, &[(minority, 10, Some(20))]), []);
+    assert_eq!(failovers(&terms, &[(majority, 10, Some(35))]), []);
     assert_eq!(failovers(&terms[..1], &[(minority, 10, None)]), []);
     assert_eq!(failovers(&terms, &[("partition {a1} | {a2}", 10, None), ("a1", 30, None)]), [(30, Some(40))]);
     for healed_us in [None, Some(35)] {

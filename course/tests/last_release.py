@@ -27,6 +27,8 @@ BUILDS = RELEASE.with_name("workspace-builds")
 # The exit status of `grade` if a score is held back.
 NOT_GRADED_STATUS = 3
 
+# The release's solution of these labs still compiles. Their edition rose because other designs call postcard 1.
+OPEN_DESIGNS = {"13-multipaxos", "16-replication"}
 # The edits that UPGRADING.md demands of a student after an update: the old and the new text, by file.
 UPGRADE_STEPS = {
     "11-channels/src/sender.rs": (
@@ -120,7 +122,8 @@ def check_points(lab: Lab) -> None:
     """Grades the release's solution as a student's upload, after an update if the lab's edition has risen."""
     workspace = released_starter(lab, "released", released_parts(lab)[-1])
     if has_new_edition(lab):
-        check_held_back(upload(workspace, lab), lab)
+        if lab.directory not in OPEN_DESIGNS:
+            check_held_back(upload(workspace, lab), lab)
         workspace = workspace_with(lab, sources_in(workspace, lab))
         update_solution(workspace, lab)
 

@@ -117,7 +117,7 @@ fn ensure_no_conflict(workspace: &Workspace, lab: &Lab) -> Result<()> {
         let new = second_version(&path);
         if workspace.root.join(&new).exists() {
             bail!(
-                "an update has left a conflict in {path}; next: move your code into {new} and rename that to {path}, or delete it if your file passes the tests"
+                "an update has left a conflict in {path}; next: move your code into {new} and rename that to {path}, or delete {new} if your file passes the tests"
             );
         }
     }

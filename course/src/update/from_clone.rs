@@ -88,9 +88,7 @@ pub fn run(out: &Path, clone: &Workspace, silence_warnings: fn(&str) -> String) 
         page.push_str(&list("your instructor has deleted these files; delete yours too", &missing.deleted));
     }
 
-    // The build can take minutes, and an interruption must not hide the conflicts.
     show::out(&page);
-    show::out(&super::own_code::build(&existing, &new));
 
     let mut next = format!("\nnext:\n  cd {}\n", quoted(out));
     for command in commands {
@@ -98,6 +96,8 @@ pub fn run(out: &Path, clone: &Workspace, silence_warnings: fn(&str) -> String) 
     }
     show::out(&format!("{next}  cargo course labs\n"));
     show::out(&super::ignored::warning(out, &new.files));
+    // The build can take minutes, and an interruption must not hide the conflicts or the commands.
+    show::out(&super::own_code::build(&existing, &new));
     Ok(0)
 }
 

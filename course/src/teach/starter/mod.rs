@@ -56,7 +56,7 @@ pub struct Args {
     /// Hand out the path up to this stage [default: 1]; without --path, update an existing starter to this stage
     #[arg(long, value_name = "N", conflicts_with_all = ["lab", "submission"])]
     stage: Option<usize>,
-    /// Update an existing starter or student workspace to the current course, keeping the student's code
+    /// Update an existing starter or student workspace to the current course, keeping the student's code, and build that code without a sandbox
     #[arg(long, conflicts_with_all = ["lab", "submission"])]
     update: bool,
     /// Update as with --update, and add this lab; unchanged crates are not rebuilt (repeatable)

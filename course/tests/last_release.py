@@ -27,7 +27,7 @@ BUILDS = RELEASE.with_name("workspace-builds")
 # The exit status of `grade` if a score is held back.
 NOT_GRADED_STATUS = 3
 
-# The release's solution of these labs still compiles. Their edition rose because other designs call postcard 1.
+# The release's solution of these labs still compiles, but other designs may call postcard 1.
 OPEN_DESIGNS = {"13-multipaxos", "16-replication"}
 # The edits that UPGRADING.md demands of a student after an update: the old and the new text, by file.
 UPGRADE_STEPS = {

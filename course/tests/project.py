@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Follows docs/experiments/project.md, and compares each table and figure with the page.
 
-`project.py sim` runs the commands that need no Mininet, and prints the time that they take. `project.py mininet` runs
-the others, whose rows of real runs vary, and checks those against calculations. The Python must have pandas.
+`project.py sim` runs the commands that need no Mininet, and prints the time that they take.
+`project.py mininet` runs the others, whose rows of real runs vary, and checks those against calculations.
+The Python must have pandas.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/experiments/project.md"
 RESULTS = ROOT / "target/project"
-# The least and the most that a real run can take, in microseconds. A sample crosses 4 links of at least 1 ms. A session
-# expires 2 s after the last ping, which is at most a third of that time before the cut, and at most 1 tick of 500 ms later.
+# The least and the most that a real run can take, in microseconds. A sample crosses 4 links of at least 1 ms.
+# A session expires 2 s after the last ping, which is up to a third of that time before the cut.
 REAL_RANGES_US = {"Published to Heard": (4_000, 20_000), "failover": (1_300_000, 2_700_000)}
 
 
@@ -33,15 +34,16 @@ def run(argv: list[str]) -> str:
 
 def blocks(language: str) -> list[str]:
     """Returns the page's code blocks in this language, without continued lines."""
-    return re.findall(f"^```{language}\n(.*?)^```", PAGE.read_text().replace("\\\n", ""), re.MULTILINE | re.DOTALL)
+    text = PAGE.read_text().replace("\\\n", "")
+    return re.findall(f"^```{language}\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
 
 
 def assert_shown(lines: list[str], printed: str) -> None:
-    """Checks that a command has printed each of the page's `lines`. It may have wider columns, and that of `failed`."""
+    """Checks that a command has printed the page's `lines`. It may have wider columns, and one more."""
     printed_lines = [" ".join(line.split()) for line in printed.splitlines()]
     for line in lines:
         start = " ".join(line.split())
-        assert any(other.startswith(start) for other in printed_lines), f"{PAGE} shows `{line}`, but the command prints:\n{printed}"
+        assert any(other.startswith(start) for other in printed_lines), f"no `{line}` in:\n{printed}"
 
 
 def follow_in_simulation(studies: list[tuple[list[str], list[str]]]) -> None:
@@ -55,12 +57,13 @@ def follow_in_simulation(studies: list[tuple[list[str], list[str]]]) -> None:
     assert len(figures) == len(studies)
     for figure in figures:
         on_page = PAGE.with_suffix("") / figure.name
-        assert figure.read_text() == on_page.read_text(), f"a figure is out of date; next: cp {figure} {on_page}"
+        assert figure.read_text() == on_page.read_text(), f"out of date; next: cp {figure} {on_page}"
 
     assert_shown(blocks("text")[0].splitlines(), run([sys.executable, "-c", blocks("python")[0]]))
     run(shlex.split(blocks("sh")[0]))
     assert (RESULTS / "broker.pdf").read_bytes().startswith(b"%PDF")
-    for excerpt, name in zip(blocks("toml"), ["12-pubsub/experiments/project", "06-coordination/experiments/election"]):
+    names = ["12-pubsub/experiments/project", "06-coordination/experiments/election"]
+    for excerpt, name in zip(blocks("toml"), names):
         assert excerpt in (ROOT / f"{name}.toml").read_text(), f"{PAGE} misquotes {name}.toml"
 
 

@@ -74,7 +74,7 @@ def sources_in(workspace: Path, lab: Lab) -> Sources:
 def has_new_edition(lab: Lab) -> bool:
     """Returns whether the lab's edition has risen since the release."""
     released = read_toml(RELEASE / lab.directory / "lab.toml")
-    return lab.config.get("edition", 1) > released.get("edition", 1)
+    return int(lab.config.get("edition", 1)) > int(released.get("edition", 1))
 
 
 def workspace_with(lab: Lab, work: Sources) -> Path:

@@ -47,7 +47,7 @@ fn resignation_is_no_failover() {
     let times = run("");
 
     assert_eq!((leaders(&times), failover_start_ms(&times)), (vec!["c1", "c2"], None));
-    assert_eq!((times.leaders[0].until_us, times.leaders[1].from_us), (Some(6_210_000), 6_310_000));
+    assert_eq!((times.leaders[0].until_us, times.leaders[1].from_us), (Some(6_210_000), 6_300_000));
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn cut_that_separates_no_leader_is_no_failover() {
     let in_a_loop = "{ link = 's1-s2', at = '2s' }";
     let of_a_follower = "{ link = 'h4-s3', at = '2s' }";
     let shorter_than_the_session = "{ link = 'h2-s2', at = '2s', duration = '300ms' }";
-    // The leader resigns at 6.21 s, and its successor leads at 6.31 s.
+    // The leader resigns at 6.21 s, and its successor leads three round trips later, at 6.3 s.
     let ending_during_the_handover = "{ link = 'h4-s3', at = '5s', duration = '1230ms' }";
 
     for cut in [in_a_loop, of_a_follower, shorter_than_the_session, ending_during_the_handover] {

@@ -85,15 +85,17 @@ class StoredPoints(Case):
         self.execute(PROGRAMS / "metrics", "send", self.points, "--url", self.victoria, "--settle", "0s")
         return json.loads(report)
 
-    def select(self, fields: str, tag: str) -> dict[str, list[int]]:
+    def select(self, fields: str, tag: str, kind: str = "") -> dict[str, list[int]]:
         """Returns InfluxDB's values of `fields` up to now, for each value of `tag`."""
-        query = f'SELECT {fields} FROM operation WHERE time <= now() GROUP BY "{tag}"'
+        of_kind = f"AND kind = '{kind}'" if kind else ""
+        query = f'SELECT {fields} FROM operation WHERE time <= now() {of_kind} GROUP BY "{tag}"'
         result = json.loads(request(f"{self.influx}/query", db="course", q=query))["results"][0]
         return {series["tags"][tag]: series["values"][0][1:] for series in result["series"]}
 
-    def figures(self, field: str, tag: str) -> dict[str, Any]:
+    def figures(self, field: str, tag: str, kind: str = "") -> dict[str, Any]:
         """Returns what `metrics report` finds in VictoriaMetrics up to now, for each value of `tag`."""
         flags = ["--url", self.victoria, "-m", "operation", "-f", field, "-b", tag, "--until", time.time_ns()]
+        flags += ["--where", f"kind={kind}"] if kind else []
         report = json.loads(self.execute(PROGRAMS / "metrics", "report", "--json", *flags).stdout)
         return {group["tags"][tag]: group["figures"] for group in report["groups"]}
 
@@ -119,8 +121,8 @@ class StoredPoints(Case):
 
         self.assertIn("failover", latencies)
         self.assert_counts("world", {"mininet": self.count_rows()})
-        influx = self.select("count(latency_ns), percentile(latency_ns, 99)", "receiver")
-        victoria = self.figures("latency_ns", "receiver")
+        influx = self.select("count(latency_ns), percentile(latency_ns, 99)", "receiver", "Published to Heard")
+        victoria = self.figures("latency_ns", "receiver", "Published to Heard")
         for name in ("sub1", "sub2", "sub3"):
             reported = latencies[f"Published to Heard of {name}"]
             expected = [reported["count"], 1000 * reported["p99_us"]]

@@ -7,6 +7,7 @@ use super::{NewStarter, own_packages};
 use crate::scoring::own_files::is_same_text;
 use crate::tree::Tree;
 use anyhow::Result;
+use course_run::cargo::layout::Layout;
 use course_run::cargo::{Build, Built};
 use course_run::lab::Lab;
 use course_run::workspace::Workspace;
@@ -23,15 +24,33 @@ pub fn build(workspace: &Workspace, new: &NewStarter) -> String {
     let mut labs = new.labs.clone();
     labs.extend(new.labs.iter().filter_map(Lab::practical_package));
 
+    labs.retain(|lab| has_own_code(workspace, lab, &new.files));
+    let packages = own_packages::members(&workspace.root, &new.files);
+    if labs.is_empty() && packages.is_empty() {
+        return String::new();
+    }
+    if !has_own_build_directory(workspace) {
+        return "\nthe update has not compiled your code, because Cargo's build directory is outside the workspace, and \
+                another workspace may use it; next: run cargo course test before you submit\n"
+            .to_owned();
+    }
+
     let mut report = String::new();
-    for lab in labs.iter().filter(|lab| has_own_code(workspace, lab, &new.files)) {
+    for lab in &labs {
         report.push_str(&check(&lab.folder.name, || cargo.tests(lab, &lab.test_files(), &[])));
     }
-    for package in own_packages::members(&workspace.root, &new.files) {
+    for package in packages {
         let manifest = format!("{package}/Cargo.toml");
         report.push_str(&check(&package, || cargo.run(&["build", "--manifest-path", &manifest])));
     }
     report
+}
+
+/// Whether Cargo builds `workspace` inside it. With `CARGO_TARGET_DIR`, a build could replace that of the course itself.
+fn has_own_build_directory(workspace: &Workspace) -> bool {
+    let root = &workspace.root;
+    let build = Layout::of(root, None).build;
+    build.starts_with(root) || root.canonicalize().is_ok_and(|root| build.starts_with(root))
 }
 
 /// Whether a source file of `lab` in `workspace` differs from that in the `starter`.

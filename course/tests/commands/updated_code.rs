@@ -1,6 +1,6 @@
 //! Tests that a student learns of what an update has broken: code that no longer compiles, and conflicts.
 
-use crate::fixture::{Fixture, course_in};
+use crate::fixture::{Fixture, command, course_in, output_of};
 
 const COUNTER: &str = "01-counter/src/counter.rs";
 const TASK_A: &str = "todo!(\"Part A: count a step\")";
@@ -51,6 +51,20 @@ fn update_says_that_a_clean_merge_does_not_compile() {
         update.expect(0, &["merged with your changes", "01-counter does not compile", "function `max`"]);
         assert!(student.read(COUNTER).contains("fn next("));
     }
+}
+
+#[test]
+fn update_builds_nothing_in_a_shared_directory() {
+    let (course, student) = course_and_student();
+    course.replace(COUNTER, "max(self.steps, 0)", "max(0, self.steps)");
+    let shared = Fixture::empty();
+    let mut update = command(course.root(), &["starter", student.root().to_str().unwrap(), "--update"]);
+    update.env("CARGO_TARGET_DIR", shared.root()).env("CARGO_BUILD_BUILD_DIR", shared.root());
+
+    let update = output_of(&mut update);
+
+    update.expect(0, &["merged with your changes", "has not compiled your code"]);
+    assert!(!update.stderr.contains("Building"), "{}", update.stderr);
 }
 
 #[test]

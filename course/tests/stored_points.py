@@ -121,10 +121,11 @@ class StoredPoints(Case):
 
         self.assertIn("failover", latencies)
         self.assert_counts("world", {"mininet": self.count_rows()})
-        influx = self.select("count(latency_ns), percentile(latency_ns, 99)", "receiver", "Published to Heard")
-        victoria = self.figures("latency_ns", "receiver", "Published to Heard")
+        kind = "Published to Heard"
+        influx = self.select("count(latency_ns), percentile(latency_ns, 99)", "receiver", kind)
+        victoria = self.figures("latency_ns", "receiver", kind)
         for name in ("sub1", "sub2", "sub3"):
-            reported = latencies[f"Published to Heard of {name}"]
+            reported = latencies[f"{kind} of {name}"]
             expected = [reported["count"], 1000 * reported["p99_us"]]
             print(f"{name}: count and p99 in ns: {expected}")
             self.assertEqual([victoria[name]["count"], victoria[name]["p99"]], expected)

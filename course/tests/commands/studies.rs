@@ -185,7 +185,7 @@ fn unused_pin_is_accepted_unless_a_node_lacks_one() {
 
 #[test]
 fn study_counts_the_runs_without_a_failover() {
-    // At 1 ms, nobody leads yet.
+    // At 1 ms, no contender leads yet.
     let study = "run 06 --experiment 06-coordination/experiments/election.toml --runs 2";
 
     let output = course(study, &["--sweep", "topology.cuts[0].at=1ms,2500ms"]);

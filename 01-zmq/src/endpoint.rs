@@ -2,7 +2,7 @@
 //! Provided code.
 
 use futures_util::future::BoxFuture;
-use simnet::local::address::remote_advice;
+use simnet::local::address::{listen_ip, remote_advice};
 use simnet::text::warn;
 use std::error::Error;
 use std::io;
@@ -147,21 +147,6 @@ fn replace_wildcards(endpoint: String) -> String {
     format!("tcp://{host}:{port}")
 }
 
-/// Fails if the host of `endpoint` is the name of a network interface, which is known only on Linux.
-///
-/// For `tcp://lo:5555`, libzmq listens only on that interface. Here `lo` would be a host name, which means all of them.
-pub(crate) fn reject_interface_name(endpoint: &str) -> io::Result<()> {
-    let Ok(Endpoint::Tcp(Host::Domain(name), _)) = endpoint.parse() else { return Ok(()) };
-    // Each interface has a line that begins with its name and a colon.
-    let interfaces = std::fs::read_to_string("/proc/net/dev").unwrap_or_default();
-    let prefix = format!("{name}:");
-    if interfaces.lines().any(|line| line.trim_start().starts_with(&prefix)) {
-        let problem = format!("`{name}` is a network interface, but only an IP address can select one");
-        return Err(io::Error::new(io::ErrorKind::Unsupported, problem));
-    }
-    Ok(())
-}
-
 /// Binds `socket`, and returns the actual endpoint (port 0 is replaced by the port that was picked).
 ///
 /// The socket is exposed directly. If untrusted peers can reach it, use an [inbound
@@ -172,7 +157,10 @@ pub(crate) fn reject_interface_name(endpoint: &str) -> io::Result<()> {
 /// Fails if the address is invalid or in use, or if the operating system rejects it.
 pub async fn bind(socket: &mut impl Socket, text: &str) -> Result<String, EndpointError> {
     let endpoint = endpoint(text, None)?;
-    reject_interface_name(&endpoint).map_err(|error| EndpointError::Busy(endpoint.clone(), error))?;
+    // The crate would resolve an interface's name, such as `lo`, as a host name.
+    if let Ok(Endpoint::Tcp(Host::Domain(name), _)) = endpoint.parse() {
+        listen_ip(&name).map_err(|error| EndpointError::Busy(endpoint.clone(), error))?;
+    }
     let bound = match endpoint.strip_prefix("ipc://") {
         Some(path) => match listen_ipc(Path::new(path)) {
             Ok(listener) => socket.bind_listener(listener).await,

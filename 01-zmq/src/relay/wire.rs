@@ -1,7 +1,7 @@
 //! A common interface for TCP and Unix socket connections. Provided code.
 
 use super::watched::WatchedStream;
-use crate::endpoint::{EndpointError, endpoint, listen_ipc, reject_interface_name};
+use crate::endpoint::{EndpointError, endpoint, listen_ipc};
 use simnet::local::address::listen_ip;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -49,7 +49,6 @@ impl Listener {
     /// # Errors
     /// Fails if the endpoint is in use or names a network interface, or if the operating system rejects it.
     pub async fn bind(endpoint: &str) -> io::Result<(Self, String)> {
-        reject_interface_name(endpoint)?;
         match endpoint.parse() {
             Ok(Endpoint::Tcp(host, port)) => {
                 let listener = TcpListener::bind((listen_ip(&host.to_string())?, port)).await?;

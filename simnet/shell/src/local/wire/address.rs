@@ -4,6 +4,7 @@
 //! |---|---|
 //! | an IP address | that address |
 //! | `localhost` | 127.0.0.1 |
+//! | a network interface, such as `lo` | nothing: on Linux, that is an error |
 //! | any other name | 0.0.0.0, which is all IPv4 interfaces |
 //!
 //! A name is not resolved, because the result is often not the address that other machines use. Debian maps a
@@ -102,6 +103,13 @@ mod tests {
         for address in ["alpha", "alpha:", "alpha:65536", ":7"] {
             assert!(listen_address(address).is_err(), "{address}");
         }
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn an_interface_binds_nothing() {
+        let error = listen_address("lo:7").unwrap_err().to_string();
+        assert!(error.contains("`lo` is a network interface"), "{error}");
     }
 
     #[test]

@@ -9,7 +9,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 /// Returns the IP address on which a program listens if it is given `host`.
 ///
 /// # Errors
-/// Fails if `host` is neither an IP address nor a name, so that a typo such as `127.0.0` opens no port to the network.
+/// Fails if `host` is neither an IP address nor a host name, so that neither a typo such as `127.0.0` nor an interface
+/// such as `lo` opens a port to the network.
 pub fn listen_ip(host: &str) -> io::Result<IpAddr> {
     let in_brackets = host.strip_circumfix('[', ']');
     if let Ok(ip) = in_brackets.unwrap_or(host).parse() {
@@ -23,6 +24,11 @@ pub fn listen_ip(host: &str) -> io::Result<IpAddr> {
         return Err(io::Error::new(ErrorKind::InvalidInput, problem));
     }
 
+    if is_interface(host) {
+        let problem = format!("`{host}` is a network interface, but only its IP address can select it");
+        return Err(io::Error::new(ErrorKind::Unsupported, problem));
+    }
+
     // The names below `localhost` mean loopback too (RFC 6761, §6.3), and so do its usual aliases in /etc/hosts.
     let aliases = ["localhost.localdomain", "ip6-localhost", "ip6-loopback"];
     if last_label == "localhost" || aliases.contains(&name.as_str()) {
@@ -34,6 +40,14 @@ pub fn listen_ip(host: &str) -> io::Result<IpAddr> {
 
 fn is_label(label: &str) -> bool {
     !label.is_empty() && label.chars().all(|c| c.is_alphanumeric() || c == '-' || c == '_')
+}
+
+/// Returns whether this machine has a network interface called `name`, which is known only on Linux.
+fn is_interface(name: &str) -> bool {
+    // Each interface has a line that begins with its name and a colon.
+    let interfaces = std::fs::read_to_string("/proc/net/dev").unwrap_or_default();
+    let prefix = format!("{name}:");
+    interfaces.lines().any(|line| line.trim_start().starts_with(&prefix))
 }
 
 /// Returns whether `address` leads every machine to itself, as `localhost`, `127.0.0.1:80` and `0.0.0.0` do.

@@ -1,11 +1,12 @@
 //! Lists the intercepted system calls, and dispatches them.
 
-use super::Result;
 use super::clock::{MICROSECOND, SECOND, Unit};
 use super::io::Timeout;
 use super::outside::Dependence;
 use super::scheduler::{Next, Tracer};
 use super::tracee::{Call, error, write_bytes, write_words};
+use super::{Error, Result};
+use crate::program::Failure;
 use nix::errno::Errno;
 use nix::libc::*;
 
@@ -109,8 +110,12 @@ intercept! { |tracer, call, args|
         0..8 => Err(Errno::EINVAL.into()),
         _ => write_words(call.tid, args[2], [1]).map(|()| Next::Return(8)),
     },
-    // These calls would wait in real time. Runtimes fall back to other calls, as they do on old kernels.
-    SYS_io_uring_setup | SYS_timer_create | SYS_futex_waitv => Ok(Next::Return(error(Errno::ENOSYS))),
+    // These calls would wait in real time.
+    SYS_io_uring_setup => tracer.refuse("io_uring_setup"),
+    SYS_futex_waitv => tracer.refuse("futex_waitv"),
+    SYS_timer_create => tracer.refuse("timer_create"),
+    // The program has ignored the error of `timer_create`, and would wait for its timer forever.
+    SYS_timer_settime => Err(lacks("timer_settime")),
 }
 
 impl Tracer {
@@ -123,6 +128,15 @@ impl Tracer {
         next
     }
 
+    /// Refuses the call `name`. A runtime that is starting falls back to other calls, as it does on old kernels. A later
+    /// error could make a correct node fail, and a trial without the tracer can repeat only the start.
+    fn refuse(&self, name: &str) -> Result<Next> {
+        if self.streams.stdin.has_been_read() {
+            return Err(lacks(name));
+        }
+        Ok(Next::Return(error(Errno::ENOSYS)))
+    }
+
     /// Writes seeded random bytes to the thread's memory, and returns their number.
     pub(super) fn fill_random(&mut self, call: &Call, address: u64, length: u64) -> Result<i64> {
         let bytes = self.random_bytes(length.min(MAX_RANDOM_BYTES) as usize);
@@ -132,4 +146,9 @@ impl Tracer {
     pub(super) fn random_bytes(&mut self, length: usize) -> Vec<u8> {
         std::iter::repeat_with(|| self.random.bits().to_le_bytes()).flatten().take(length).collect()
     }
+}
+
+/// Returns the error for a program that depends on the call `name`.
+fn lacks(name: &str) -> Error {
+    Failure::Untraceable(format!("has called `{name}`, which the tracer lacks")).into()
 }

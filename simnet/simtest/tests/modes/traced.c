@@ -226,6 +226,10 @@ static void prepare(const char *scenario) {
     // The tracer refuses `timer_create`.
     SCENARIO("exit without timer") CHECK(timer_create(CLOCK_MONOTONIC, NULL, &timer) == 0);
     SCENARIO("hang without timer") if (timer_create(CLOCK_MONOTONIC, NULL, &timer) != 0) pause();
+    SCENARIO("unchecked timer") {
+        syscall(SYS_timer_create, CLOCK_MONOTONIC, NULL, &timer);
+        syscall(SYS_timer_settime, 0, 0, &(struct itimerspec){0}, NULL);
+    }
     SCENARIO("spin at start") spin();
     SCENARIO("print and exit") puts("starting"), exit(3);
     SCENARIO("read clock at start") for (int count = 0; count < 100000; count++) now(CLOCK_MONOTONIC);
@@ -237,6 +241,11 @@ static uint64_t run(const char *scenario) {
     SCENARIO("unknown call") return 0;
     SCENARIO("exit without timer") return 0;
     SCENARIO("hang without timer") return 0;
+    SCENARIO("unchecked timer") return 0;
+    SCENARIO("late timer") {
+        timer_t timer;
+        return CHECK(timer_create(CLOCK_MONOTONIC, NULL, &timer) == 0), 0;
+    }
     SCENARIO("lock") return hold_lock(arguments[2]);
     SCENARIO("ask server") return ask_server();
     SCENARIO("spin in another group") {

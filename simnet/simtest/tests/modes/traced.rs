@@ -152,6 +152,8 @@ fn what_the_tracer_cannot_run_is_unknown() {
         ("unknown call", "1", "more than 200ms (--step-timeout / 5) in a system call"),
         ("exit without timer", "600", "without the tracer, the program responds to `init`"),
         ("hang without timer", "600", "without the tracer, the program responds to `init`"),
+        ("late timer", "600", "has called `timer_create`"),
+        ("unchecked timer", "600", "has called `timer_settime`"),
     ] {
         let text = Test::new("traced", scenario).args(["--step-timeout", timeout]).exits_with(2);
         assert!(text.contains("unknown: the tracer cannot run") && text.contains(expected), "{text}");
@@ -174,7 +176,7 @@ fn a_failure_after_output_in_the_same_step_is_the_nodes() {
 
 #[test]
 fn real_time_is_the_fallback_for_a_program_that_the_tracer_cannot_run() {
-    for scenario in ["spin lock", "unknown call", "exit without timer", "hang without timer"] {
+    for scenario in ["spin lock", "unknown call", "exit without timer", "hang without timer", "late timer"] {
         let test = Test::new("auto", scenario).args(["--step-timeout", "1"]).args(ONE_REQUEST);
         assert_eq!(test.valid_report()["mode"], "real-time", "{scenario}");
     }

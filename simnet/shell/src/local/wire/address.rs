@@ -4,7 +4,7 @@
 //! |---|---|
 //! | an IP address | that address |
 //! | `localhost` | 127.0.0.1 |
-//! | a network interface, such as `lo` | nothing: on Linux, that is an error |
+//! | a network interface, such as `lo` | nothing, because that is an error |
 //! | any other name | 0.0.0.0, which is all IPv4 interfaces |
 //!
 //! A name is not resolved, because the result is often not the address that other machines use. Debian maps a
@@ -106,10 +106,10 @@ mod tests {
     }
 
     #[test]
-    #[cfg(target_os = "linux")]
     fn an_interface_binds_nothing() {
-        let error = listen_address("lo:7").unwrap_err().to_string();
-        assert!(error.contains("`lo` is a network interface"), "{error}");
+        let loopback = if cfg!(target_os = "linux") { "lo" } else { "lo0" };
+        let error = listen_ip(loopback).unwrap_err().to_string();
+        assert!(error.contains("is a network interface"), "{error}");
     }
 
     #[test]

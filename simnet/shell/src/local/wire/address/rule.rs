@@ -4,7 +4,7 @@
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 
 /// Returns the IP address on which a program listens if it is given `host`.
 ///
@@ -42,12 +42,11 @@ fn is_label(label: &str) -> bool {
     !label.is_empty() && label.chars().all(|c| c.is_alphanumeric() || c == '-' || c == '_')
 }
 
-/// Returns whether this machine has a network interface called `name`, which is known only on Linux.
+/// Returns whether this machine has a network interface called `name`.
 fn is_interface(name: &str) -> bool {
-    // Each interface has a line that begins with its name and a colon.
-    let interfaces = std::fs::read_to_string("/proc/net/dev").unwrap_or_default();
-    let prefix = format!("{name}:");
-    interfaces.lines().any(|line| line.trim_start().starts_with(&prefix))
+    // The system translates the zone of a link-local address into an interface's number (RFC 4007, §11). It sends nothing.
+    let Ok(mut addresses) = (format!("fe80::1%{name}"), 0).to_socket_addrs() else { return false };
+    matches!(addresses.next(), Some(SocketAddr::V6(address)) if address.scope_id() != 0)
 }
 
 /// Returns whether `address` leads every machine to itself, as `localhost`, `127.0.0.1:80` and `0.0.0.0` do.

@@ -23,7 +23,7 @@ pub struct Args {
     /// submitted nothing get 0 points
     #[arg(long, value_name = "FILE", conflicts_with = "package")]
     pub(super) roster: Option<PathBuf>,
-    /// The title of the assignment in Canvas [default: the lab's title]
+    /// The title of the assignment in Canvas [default: the title of the lab and the parts]
     #[arg(long, value_name = "TITLE", conflicts_with = "package")]
     pub(super) assignment: Option<String>,
     /// A CSV file of manual points and comments, with columns such as `student,design/20,late,comment` (repeatable; the

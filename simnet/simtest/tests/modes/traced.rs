@@ -176,7 +176,8 @@ fn a_failure_after_output_in_the_same_step_is_the_nodes() {
 
 #[test]
 fn real_time_is_the_fallback_for_a_program_that_the_tracer_cannot_run() {
-    for scenario in ["spin lock", "unknown call", "exit without timer", "hang without timer", "late timer"] {
+    let timers = ["exit without timer", "hang without timer", "late timer", "unchecked timer"];
+    for scenario in ["spin lock", "unknown call"].into_iter().chain(timers) {
         let test = Test::new("auto", scenario).args(["--step-timeout", "1"]).args(ONE_REQUEST);
         assert_eq!(test.valid_report()["mode"], "real-time", "{scenario}");
     }

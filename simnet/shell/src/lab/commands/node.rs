@@ -42,7 +42,7 @@ pub(crate) struct Arguments {
     /// The protocol to run [default: the experiment's, or else the lab's first]
     #[arg(long)]
     protocol: Option<String>,
-    /// Read the [roles] table from this experiment file
+    /// Read the [roles] table and the timeout factor from this experiment file
     #[arg(long, value_name = "FILE")]
     experiment: Option<PathBuf>,
     /// Override parameters in [roles], as JSON: {"resend":"100ms"}

@@ -28,7 +28,7 @@ BUILDS = RELEASE.with_name("workspace-builds")
 NOT_GRADED_STATUS = 3
 
 # The release's solution of these labs still compiles, but other designs may call postcard 1.
-OPEN_DESIGNS = {"13-multipaxos", "16-replication"}
+OPEN_DESIGNS = {"13-multipaxos"}
 # The edits that UPGRADING.md demands of a student after an update: the old and the new text, by file.
 UPGRADE_STEPS = {
     "08-mcast/src/receiver.rs": ("session.ended = fin;", "session.ended |= fin;"),

@@ -52,9 +52,10 @@ class Student:
         subprocess.run(["cargo", "build", "--quiet", "--package", "course"], cwd=checkout, check=True)
         command: list[str | Path] = [tool, "starter", self.starter, "--lab", number]
         subprocess.run(command, cwd=checkout, check=True, capture_output=True)
-        shutil.copytree(
-            lab / "src", self.starter / lab.name / "src", dirs_exist_ok=True, copy_function=shutil.copy
-        )
+        # The starter also has the labs that this one imports.
+        for sources in self.starter.glob("[0-9][0-9]-*/src"):
+            solution = checkout / sources.relative_to(self.starter)
+            shutil.copytree(solution, sources, dirs_exist_ok=True, copy_function=shutil.copy)
 
         command = ["timeout", str(TIMEOUT_S), tool, "watch", number, "--part", part]
         pipes = subprocess.PIPE

@@ -5,6 +5,7 @@
 //! timeout, or when too many are waiting.
 
 use crate::front::grpc::CONNECTION_TIMEOUT;
+use simnet::local::Listener;
 use simnet::local::clients::{Limits, accept};
 use std::collections::VecDeque;
 use std::io;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 use tonic::transport::server::{Connected, TcpConnectInfo};
@@ -30,7 +31,7 @@ pub(crate) struct Incoming {
 }
 
 /// Accepts connections, and passes on those that speak HTTP/2.
-pub(crate) async fn accept_loop(listener: TcpListener, accepted: mpsc::Sender<io::Result<Incoming>>) {
+pub(crate) async fn accept_loop(listener: Listener, accepted: mpsc::Sender<io::Result<Incoming>>) {
     let max_connections =
         Limits::default().connections.saturating_sub(MAX_UNIDENTIFIED).clamp(1, Semaphore::MAX_PERMITS);
     let permits = Arc::new(Semaphore::new(max_connections));

@@ -144,6 +144,25 @@ async fn restarts_during_a_compaction() {
     }
 }
 
+/// A child has a copy of each of its parent's sockets until it executes its program.
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn restarts_while_another_thread_starts_programs() {
+    let port = reserve_ports(2);
+    let programs = std::thread::spawn(|| {
+        for _ in 0..200 {
+            assert!(std::process::Command::new("true").status().unwrap().success());
+        }
+    });
+
+    while !programs.is_finished() {
+        let (node, _) = start("sender", port, None).await;
+        node.stop().await.unwrap();
+    }
+
+    programs.join().unwrap();
+}
+
 #[tokio::test]
 async fn stop_refuses_new_requests_and_delivers_accepted_ones() {
     let port = reserve_ports(2);

@@ -3,6 +3,7 @@
 use super::frame::{Envelope, Frame};
 use super::framing::Framing;
 use super::keepalive::detect_dead_peer;
+use super::listener::Listener;
 use super::loss::Loss;
 use super::queue::Sender;
 use super::tcp::BATCH;
@@ -13,7 +14,7 @@ use simnet_core::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time;
 
@@ -37,7 +38,7 @@ impl Generation {
 
 /// Accepts connections forever. Each runs in its own task, which puts the received envelopes into `arrived`.
 pub(super) async fn serve(
-    listener: TcpListener,
+    listener: Listener,
     framing: Framing,
     identity: Identity,
     arrived: Sender<Envelope>,

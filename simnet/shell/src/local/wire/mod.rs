@@ -11,6 +11,7 @@ pub mod fault_injector;
 pub mod frame;
 mod framing;
 pub(crate) mod keepalive;
+pub(super) mod listener;
 mod loss;
 mod multicast;
 pub mod mutation;

@@ -4,6 +4,7 @@
 use super::accept;
 use super::dial::Dialer;
 use super::framing::Framing;
+use super::listener::Listener;
 use super::queue::queue;
 use super::transport::{Addresses, Identity, Transport, Wire, WireCounts};
 use simnet_core::NodeId;
@@ -19,13 +20,13 @@ pub(super) const BATCH: usize = 64 << 10;
 /// A listening TCP socket.
 #[derive(Debug)]
 pub struct Tcp {
-    listener: TcpListener,
+    listener: Listener,
     address: SocketAddr,
 }
 
 impl Transport for Tcp {
     async fn bind(address: SocketAddr) -> io::Result<Self> {
-        let listener = TcpListener::bind(address).await?;
+        let listener = Listener(TcpListener::bind(address).await?);
         Ok(Tcp { address: listener.local_addr()?, listener })
     }
 

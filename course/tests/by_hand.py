@@ -264,6 +264,12 @@ class LargeDefault(unittest.TestCase):
         swept = self.course("run 05 --on local --sweep roles.alpha=8")
         self.assertRegex(swept, "(?s)add --experiment .*real.toml.*got 1101")
 
+    def test_manifest_replaces_it_unless_it_is_named(self) -> None:
+        default = self.course("manifest 05 --to kubernetes")
+        self.assertRegex(default, "(?s)using .*real.toml.*asks for 13 pods")
+        named = self.course("manifest 05 --to kubernetes --experiment 05-kademlia/experiments/default.toml")
+        self.assertRegex(named, "(?s)asks for 1,?101 pods.*smaller")
+
     def test_topo_replaces_it_only_if_that_helps(self) -> None:
         cases = (("k=3", True, 13), ("nodes=8", False, 9), ("nodes=300", False, 0))
         for role, is_replaced, processes in cases:

@@ -4,7 +4,7 @@
 //! Two pods must never run under one node name. A StatefulSet guarantees that, whereas a Deployment replaces
 //! a deleted pod while that pod is still terminating, even with the `Recreate` strategy.
 
-use super::{Cluster, PORT, yaml};
+use super::{Cluster, FEWER_NODES, PORT, yaml};
 use serde_json::{Value, json};
 use simnet::lab::NodeInfo;
 use simnet::lab::measure::Unit;
@@ -66,8 +66,7 @@ fn host(cluster: &str, node: &NodeInfo) -> String {
 }
 
 /// Returns the YAML manifests for all nodes of an experiment.
-/// `remedy` is the advice for a cluster that is too large.
-pub fn nodes(cluster: &Cluster, remedy: &str) -> String {
+pub fn nodes(cluster: &Cluster) -> String {
     let Cluster { name, image, .. } = cluster;
     let service = json!({
         "apiVersion": "v1",
@@ -83,7 +82,7 @@ pub fn nodes(cluster: &Cluster, remedy: &str) -> String {
     });
     let groups = cluster.list.nodes.chunk_by(are_consecutive);
     let volumes = groups.clone().filter(|group| has_volumes(group)).map(<[_]>::len).sum();
-    let size = announce_size(cluster.list.nodes.len(), &node_resources(cluster), volumes, remedy);
+    let size = announce_size(cluster.list.nodes.len(), &node_resources(cluster), volumes, FEWER_NODES);
 
     let objects = [service].into_iter().chain(groups.map(|group| object(cluster, group)));
     documents(

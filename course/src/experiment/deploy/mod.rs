@@ -6,20 +6,22 @@ mod yaml;
 
 use crate::experiment::nodes;
 use anyhow::{Result, bail};
-use clap::ValueEnum;
+use course_run::lab::{self, Lab};
 use course_run::run::MAX_REAL_NODES;
+use course_run::show;
 use course_run::subject::Subject;
 use course_run::workspace::{Workspace, files};
-use course_run::{lab, show};
 use serde_json::{Map, Value};
 use simnet::WorldKind;
 use simnet::lab::{NodeInfo, NodeList, experiment};
 use simnet::local::kubernetes::Resources;
 use simnet::text::warn;
-use std::path::PathBuf;
+use std::path::{PathBuf, absolute};
 
 /// The port that every node listens on. Each container has its own IP address.
 const PORT: u16 = 5555;
+/// The next step for a user whose manifest has too many nodes.
+const FEWER_NODES: &str = "pass an --experiment file with smaller [roles]";
 
 /// The arguments of `manifest`.
 #[derive(clap::Args)]
@@ -29,7 +31,8 @@ pub struct Args {
     /// The container orchestrator
     #[arg(long, value_enum)]
     to: Orchestrator,
-    /// The experiment file to take the roles from [default: the lab's experiments/default.toml, if any]
+    /// The experiment file to take the roles from [default: the lab's experiments/default.toml, or its real.toml if
+    /// that is too large for real processes]
     #[arg(long, value_name = "FILE")]
     experiment: Option<PathBuf>,
     /// The container image with the lab binaries, as built by `docker/build`
@@ -120,17 +123,15 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         }
         kubernetes::campaign(&name, &args.image, &resources, seeds, shards)
     } else {
-        let file = lab.experiment(args.experiment.as_deref()).map(std::path::absolute).transpose()?;
-        let list = nodes::list(workspace, &lab, file.as_deref())?;
+        let (file, list) = choose_experiment(args, workspace, &lab)?;
         let experiment: Map<String, Value> = match file.as_deref() {
             Some(file) => experiment::read(file)?,
             None => Map::new(),
         };
         warn_of_ignored_keys(&experiment);
-        let remedy = remedy_for_size(args, workspace, &lab);
         if list.nodes.len() > MAX_REAL_NODES && args.to != Orchestrator::Kubernetes {
             warn(format_args!(
-                "{} containers may exhaust one machine's memory and IP addresses; next: {remedy}",
+                "{} containers may exhaust one machine's memory and IP addresses; next: {FEWER_NODES}",
                 list.nodes.len()
             ));
         }
@@ -145,7 +146,7 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
         match args.to {
             Orchestrator::Compose => compose::compose(&cluster),
             Orchestrator::Swarm => compose::swarm(&cluster),
-            Orchestrator::Kubernetes => kubernetes::nodes(&cluster, &remedy),
+            Orchestrator::Kubernetes => kubernetes::nodes(&cluster),
         }
     };
     match &args.out {
@@ -155,18 +156,24 @@ pub fn run(args: &Args, workspace: &Workspace) -> Result<u8> {
     Ok(0)
 }
 
-/// Returns the next step for a user whose manifest has too many nodes.
-fn remedy_for_size(args: &Args, workspace: &Workspace, lab: &lab::Lab) -> String {
-    let mut remedy = "pass an --experiment file with smaller [roles]".to_owned();
-    if let (Some(real), Some(to)) = (lab.real_experiment(), args.to.to_possible_value()) {
-        let file = workspace.quoted_path(&real);
-        remedy += &format!(
-            ", as in cargo course manifest {} --to {} --experiment {file}",
-            lab.short(),
-            to.get_name()
-        );
+/// Returns the experiment to deploy, and its nodes. As in `run`, the lab's smaller experiment replaces a default that is
+/// too large for real processes.
+fn choose_experiment(args: &Args, workspace: &Workspace, lab: &Lab) -> Result<(Option<PathBuf>, NodeList)> {
+    let file = lab.experiment(args.experiment.as_deref()).map(absolute).transpose()?;
+    let list = nodes::list(workspace, lab, file.as_deref())?;
+    if args.experiment.is_none()
+        && list.nodes.len() > MAX_REAL_NODES
+        && let Some(real) = lab.real_experiment()
+    {
+        warn(format_args!(
+            "using --experiment {}, because the default experiment has {} nodes, too many for real processes",
+            workspace.quoted_path(&real),
+            list.nodes.len()
+        ));
+        let list = nodes::list(workspace, lab, Some(&real))?;
+        return Ok((Some(real), list));
     }
-    remedy
+    Ok((file, list))
 }
 
 /// Returns the `[roles]` table of `experiment`, with the roles that it sets at the top level, as lab 03 allows.

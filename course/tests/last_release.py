@@ -178,7 +178,9 @@ def check_update(lab: Lab, work: Sources) -> None:
     workspace = workspace_with(lab, work)
     given = sources_in(workspace / ".given", lab)
 
-    result = run(shlex.join(["cargo", "course", "starter", str(workspace), "--update"]), ROOT)
+    # With a build directory outside the workspace, the update skips its build, which takes minutes.
+    cargo = ["env", f"CARGO_TARGET_DIR={ROOT / 'target'}", "cargo"]
+    result = run(shlex.join([*cargo, "course", "starter", str(workspace), "--update"]), ROOT)
     result.expect()
 
     updated = sources_in(workspace, lab)

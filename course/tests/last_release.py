@@ -87,7 +87,7 @@ def workspace_with(lab: Lab, work: Sources) -> Path:
         (workspace / lab.directory / file).parent.mkdir(parents=True, exist_ok=True)
         (workspace / lab.directory / file).write_text(text, encoding="utf-8")
 
-    # An update builds the student's code, so all workspaces share one directory for that.
+    # `update_solution` builds the student's code, so all workspaces share one directory for that.
     shutil.rmtree(workspace / "target", ignore_errors=True)
     BUILDS.mkdir(parents=True, exist_ok=True)
     (workspace / "target").symlink_to(BUILDS)

@@ -2,7 +2,8 @@
 
 use super::watched::WatchedStream;
 use crate::endpoint::{EndpointError, endpoint, listen_ipc};
-use simnet::local::{self, address::listen_ip};
+use simnet::local::ShutdownOnDrop;
+use simnet::local::address::listen_ip;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -20,7 +21,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Wire for T {}
 #[derive(Debug)]
 pub enum Listener {
     /// A TCP listener.
-    Tcp(local::Listener),
+    Tcp(ShutdownOnDrop),
     /// A Unix socket listener, whose file is removed when it is dropped.
     Ipc(UnixListener, PathBuf),
 }
@@ -53,7 +54,7 @@ impl Listener {
             Ok(Endpoint::Tcp(host, port)) => {
                 let listener = TcpListener::bind((listen_ip(&host.to_string())?, port)).await?;
                 let address = address_of(listener.local_addr()?);
-                Ok((Listener::Tcp(local::Listener(listener)), address))
+                Ok((Listener::Tcp(ShutdownOnDrop(listener)), address))
             }
             Ok(Endpoint::Ipc(Some(path))) => {
                 let listener = listen_ipc(&path)?;

@@ -30,7 +30,7 @@ use crate::front::outage::Outage;
 use crate::front::{incoming, joining};
 use crate::pacing::BUSY_BYTES;
 use simnet::NodeId;
-use simnet::local::Listener;
+use simnet::local::ShutdownOnDrop;
 use simnet::local::frame;
 use std::convert::Infallible;
 use std::error::Error;
@@ -272,7 +272,7 @@ impl Transport {
             NodeService { book: book.clone(), arrived: arriving, capacity: new_queue_capacity(), long };
 
         let (accepted, inbound) = mpsc::channel(1);
-        tasks.spawn(incoming::accept_loop(Listener(listener), accepted));
+        tasks.spawn(incoming::accept_loop(ShutdownOnDrop(listener), accepted));
         let server = Server::builder()
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(2 * STREAM_WINDOW_BYTES)

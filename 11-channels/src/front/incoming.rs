@@ -5,7 +5,7 @@
 //! timeout, or when too many are waiting.
 
 use crate::front::grpc::CONNECTION_TIMEOUT;
-use simnet::local::Listener;
+use simnet::local::ShutdownOnDrop;
 use simnet::local::clients::{Limits, accept};
 use std::collections::VecDeque;
 use std::io;
@@ -31,7 +31,7 @@ pub(crate) struct Incoming {
 }
 
 /// Accepts connections, and passes on those that speak HTTP/2.
-pub(crate) async fn accept_loop(listener: Listener, accepted: mpsc::Sender<io::Result<Incoming>>) {
+pub(crate) async fn accept_loop(listener: ShutdownOnDrop, accepted: mpsc::Sender<io::Result<Incoming>>) {
     let max_connections =
         Limits::default().connections.saturating_sub(MAX_UNIDENTIFIED).clamp(1, Semaphore::MAX_PERMITS);
     let permits = Arc::new(Semaphore::new(max_connections));

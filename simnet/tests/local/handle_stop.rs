@@ -149,8 +149,9 @@ async fn restarts_during_a_compaction() {
 #[tokio::test(flavor = "multi_thread")]
 async fn restarts_while_another_thread_starts_programs() {
     let port = reserve_ports(2);
-    let programs = std::thread::spawn(|| {
-        for _ in 0..200 {
+    let program_starts = 200;
+    let programs = std::thread::spawn(move || {
+        for _ in 0..program_starts {
             assert!(std::process::Command::new("true").status().unwrap().success());
         }
     });

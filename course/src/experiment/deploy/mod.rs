@@ -32,7 +32,7 @@ pub struct Args {
     #[arg(long, value_enum)]
     to: Orchestrator,
     /// The experiment file to take the roles from [default: the lab's experiments/default.toml, or its real.toml if
-    /// that is too large for real processes]
+    /// the default is too large for real processes]
     #[arg(long, value_name = "FILE")]
     experiment: Option<PathBuf>,
     /// The container image with the lab binaries, as built by `docker/build`

@@ -40,7 +40,7 @@ pub use process::{child, cluster, embedded, engine, node, peers, standalone, sto
 pub use record::{recording, replay};
 pub use run::{host_load, live_run, world};
 pub use wire::dead_host::dead_host;
-pub use wire::listener::Listener;
+pub use wire::listener::ShutdownOnDrop;
 pub use wire::{address, fault_injector, frame, mutation, transport, zmtp};
 
 // Internals that labs do not use directly.

@@ -3,7 +3,7 @@
 use super::frame::{Envelope, Frame};
 use super::framing::Framing;
 use super::keepalive::detect_dead_peer;
-use super::listener::Listener;
+use super::listener::ShutdownOnDrop;
 use super::loss::Loss;
 use super::queue::Sender;
 use super::tcp::BATCH;
@@ -38,7 +38,7 @@ impl Generation {
 
 /// Accepts connections forever. Each runs in its own task, which puts the received envelopes into `arrived`.
 pub(super) async fn serve(
-    listener: Listener,
+    listener: ShutdownOnDrop,
     framing: Framing,
     identity: Identity,
     arrived: Sender<Envelope>,

@@ -1,4 +1,4 @@
-//! A TCP listener whose address is free as soon as it is dropped.
+//! Frees the address of a TCP listener even while the program starts a child process.
 
 use socket2::SockRef;
 use std::net::Shutdown;
@@ -9,10 +9,12 @@ use tokio::net::TcpListener;
 ///
 /// Closing a socket is not enough. A child process that another thread is starting has a copy of it until the child
 /// executes its program, and that copy would keep the address.
+///
+/// This works only on Linux. On macOS, for example, the address stays in use for that moment.
 #[derive(Debug)]
-pub struct Listener(pub TcpListener);
+pub struct ShutdownOnDrop(pub TcpListener);
 
-impl Deref for Listener {
+impl Deref for ShutdownOnDrop {
     type Target = TcpListener;
 
     fn deref(&self) -> &TcpListener {
@@ -20,9 +22,25 @@ impl Deref for Listener {
     }
 }
 
-impl Drop for Listener {
+impl Drop for ShutdownOnDrop {
     fn drop(&mut self) {
-        // Linux stops listening on every copy. Other systems, such as macOS, return an error.
         let _ = SockRef::from(&self.0).shutdown(Shutdown::Both);
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use crate::test_kit::reserve_ports;
+
+    #[tokio::test]
+    async fn copy_does_not_keep_the_address() {
+        let address = ("127.0.0.1", reserve_ports(1));
+        let listener = ShutdownOnDrop(TcpListener::bind(address).await.unwrap());
+        let _inherited = SockRef::from(&listener.0).try_clone().unwrap();
+
+        drop(listener);
+
+        TcpListener::bind(address).await.unwrap();
     }
 }

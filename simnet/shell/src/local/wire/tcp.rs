@@ -4,7 +4,7 @@
 use super::accept;
 use super::dial::Dialer;
 use super::framing::Framing;
-use super::listener::Listener;
+use super::listener::ShutdownOnDrop;
 use super::queue::queue;
 use super::transport::{Addresses, Identity, Transport, Wire, WireCounts};
 use simnet_core::NodeId;
@@ -20,13 +20,13 @@ pub(super) const BATCH: usize = 64 << 10;
 /// A listening TCP socket.
 #[derive(Debug)]
 pub struct Tcp {
-    listener: Listener,
+    listener: ShutdownOnDrop,
     address: SocketAddr,
 }
 
 impl Transport for Tcp {
     async fn bind(address: SocketAddr) -> io::Result<Self> {
-        let listener = Listener(TcpListener::bind(address).await?);
+        let listener = ShutdownOnDrop(TcpListener::bind(address).await?);
         Ok(Tcp { address: listener.local_addr()?, listener })
     }
 

@@ -144,6 +144,18 @@ async fn restarts_during_a_compaction() {
     }
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn copy_of_a_listener_does_not_keep_the_address() {
+    let address = ("127.0.0.1", reserve_ports(1));
+    let listener = simnet::local::ShutdownOnDrop(tokio::net::TcpListener::bind(address).await.unwrap());
+    let _inherited = socket2::SockRef::from(&listener.0).try_clone().unwrap();
+
+    drop(listener);
+
+    TcpListener::bind(address).unwrap();
+}
+
 /// A child has a copy of each of its parent's sockets until it executes its program.
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]

@@ -27,20 +27,3 @@ impl Drop for ShutdownOnDrop {
         let _ = SockRef::from(&self.0).shutdown(Shutdown::Both);
     }
 }
-
-#[cfg(all(test, target_os = "linux"))]
-mod tests {
-    use super::*;
-    use crate::test_kit::reserve_ports;
-
-    #[tokio::test]
-    async fn copy_does_not_keep_the_address() {
-        let address = ("127.0.0.1", reserve_ports(1));
-        let listener = ShutdownOnDrop(TcpListener::bind(address).await.unwrap());
-        let _inherited = SockRef::from(&listener.0).try_clone().unwrap();
-
-        drop(listener);
-
-        TcpListener::bind(address).await.unwrap();
-    }
-}

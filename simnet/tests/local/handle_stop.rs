@@ -162,7 +162,7 @@ async fn copy_of_a_listener_does_not_keep_the_address() {
 async fn restarts_while_another_thread_starts_programs() {
     let port = reserve_ports(2);
     let program_starts = 200;
-    let programs = std::thread::spawn(move || {
+    let programs = tokio::task::spawn_blocking(move || {
         for _ in 0..program_starts {
             assert!(std::process::Command::new("true").status().unwrap().success());
         }
@@ -173,7 +173,7 @@ async fn restarts_while_another_thread_starts_programs() {
         node.stop().await.unwrap();
     }
 
-    programs.join().unwrap();
+    programs.await.unwrap();
 }
 
 #[tokio::test]

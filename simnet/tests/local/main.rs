@@ -9,6 +9,7 @@ mod engine;
 mod gateway;
 #[cfg(feature = "lab")]
 mod handle;
+#[cfg(feature = "lab")]
 mod handle_stop;
 mod prints;
 mod reliable;

@@ -134,7 +134,7 @@ CHALLENGES = [
         [
             Wrong("ReadThenWrite", WRONG_SUM),
             Wrong("IgnoresFailedCas", WRONG_SUM),
-            Wrong("TrustsReads", WRONG_SUM),
+            Wrong("TrustsReads", WRONG_SUM, "--node-count 10 --time-limit 2"),
             Wrong("ConstantBarrier", WRONG_SUM, "--node-count 10 --time-limit 2"),
             Wrong("IdentityCas", WRONG_SUM, "--node-count 10 --time-limit 2"),
         ],

@@ -20,6 +20,7 @@ from typing import NamedTuple
 
 HERE = Path(__file__).resolve().parent
 MANUAL = HERE.parent.parent / "docs" / "simtest.md"
+FULL_SAMPLE = 10
 VALID = "valid"
 UNKNOWN = "unknown"
 OVER_BUDGET = "over budget"
@@ -134,7 +135,7 @@ CHALLENGES = [
         [
             Wrong("ReadThenWrite", WRONG_SUM),
             Wrong("IgnoresFailedCas", WRONG_SUM),
-            Wrong("TrustsReads", WRONG_SUM, "--node-count 10 --time-limit 2"),
+            Wrong("TrustsReads", WRONG_SUM),
             Wrong("ConstantBarrier", WRONG_SUM, "--node-count 10 --time-limit 2"),
             Wrong("IdentityCas", WRONG_SUM, "--node-count 10 --time-limit 2"),
         ],
@@ -253,6 +254,10 @@ def check_wrong(simtest: str, challenge: Challenge, wrong: Wrong, seeds: range) 
         verdicts = [run(simtest, challenge, wrong.name, flags, seed) for seed in seeds]
         rejected = sum(verdict.startswith(wrong.rule) for verdict in verdicts)
         cells.append(f"{rejected} of {len(seeds)}" + (f" with `{flags}`" if flags else ""))
+    if rejected < len(seeds) < FULL_SAMPLE:
+        # A smaller sample cannot tell a miss in 1 of 10 seeds, which is allowed, from more frequent ones.
+        return check_wrong(simtest, challenge, wrong, range(FULL_SAMPLE))
+
     mistake = describe(challenge.script, wrong.name)
     print(f"| {challenge.name} | `{wrong.name}` | {mistake} | {'; '.join(cells)} |", flush=True)
     if rejected * 10 < len(seeds) * 9:
@@ -276,7 +281,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("simtest", help="the path of the simtest program")
     parser.add_argument("challenges", nargs="*", help="the challenges to run, such as 3c (default: all)")
-    parser.add_argument("--seeds", type=int, default=10, help="the seeds of each wrong node")
+    parser.add_argument("--seeds", type=int, default=FULL_SAMPLE, help="the seeds of each wrong node")
     parser.add_argument("--correct-seeds", type=int, default=3, help="the seeds of each correct node")
     args = parser.parse_args()
     names = [challenge.name for challenge in CHALLENGES]

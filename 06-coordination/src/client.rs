@@ -83,6 +83,8 @@ pub struct Client<P = Program> {
     received: u64,
     /// The number of requests sent since the client started, including pings.
     pub(crate) messages: u32,
+    /// How many of those were pings.
+    pub(crate) pings: u32,
     /// When the client last received a message or began to connect, in microseconds.
     last_contact_us: u64,
     session: Option<Granted>,
@@ -114,6 +116,7 @@ impl<P: Script> Client<P> {
             sent: 0,
             received: 0,
             messages: 0,
+            pings: 0,
             last_contact_us: 0,
             session: None,
             seen: 0,
@@ -172,6 +175,7 @@ impl<P: Script> Client<P> {
             return;
         }
         if self.is_open {
+            self.pings += 1;
             self.send(0, Request::Ping, ctx);
         }
         ctx.set_timer(Timer::Check, self.timeout / 3);

@@ -413,13 +413,14 @@ impl Setup for Roles {
     }
 
     fn bounds(&self) -> Bounds {
-        let within = "at most 12 requests per client, including pings".to_string();
+        // A ping can be sent at any step, so each further one multiplies the states. One reveals a crash of the server.
+        let within = "at most 12 requests per client, of which at most 1 is a ping".to_string();
         Bounds { may_crash: vec![SERVER], order: Order::Reliable, within, ..Bounds::default() }
     }
 
     fn is_within(&self, node: &Node) -> bool {
         match node {
-            Node::Client(client) => client.messages <= 12,
+            Node::Client(client) => client.messages <= 12 && client.pings <= 1,
             Node::Server(_) | Node::Store(_) => true,
         }
     }

@@ -456,7 +456,12 @@ impl Setup for Roles {
 
     fn bounds(&self) -> Bounds {
         let may_crash = (0..self.nodes).map(NodeId).collect();
-        Bounds { may_crash, within: "at most 6 requests per node".to_string(), ..Bounds::default() }
+        Bounds {
+            may_crash,
+            within: "at most 6 requests per node".to_string(),
+            max_states: Some(100_000),
+            ..Bounds::default()
+        }
     }
 
     fn is_within(&self, node: &Node) -> bool {

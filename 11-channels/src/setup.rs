@@ -436,6 +436,7 @@ impl Setup for Roles {
             duplicates: Duplicates::AtMost(1),
             within: "at most 2 terms and 6 entries of the registry's log, and 2 delivery attempts"
                 .to_string(),
+            max_states: Some(100_000),
             ..Bounds::default()
         }
     }

@@ -427,6 +427,7 @@ impl Setup for Roles {
             crashes: 0,
             may_crash: self.publishers().chain(self.directories().take(disks)).collect(),
             duplicates: Duplicates::Any,
+            max_states: Some(100_000),
             ..Bounds::default()
         }
     }

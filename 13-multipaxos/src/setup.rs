@@ -10,7 +10,6 @@ use crate::{costs, nemesis};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use simnet::adversary::Target;
-use simnet::checked::Question;
 use simnet::delay::Micros;
 use simnet::lab::{Bounds, LeaderFn, Outputs, Progress, Setup, TestCase, facts, in_range};
 use simnet::random::Purpose;
@@ -388,16 +387,13 @@ impl<D: Design> Setup for Lab<D> {
         Lab::new(Roles::new(3, 1).requests(1))
     }
 
-    fn bounds(&self) -> Bounds {
-        Bounds { may_crash: self.roles.server_ids(), ..Bounds::default() }
-    }
-
     /// The tests do not know a design's state, so they cannot bound it. The search stops after a fixed number
     /// of states instead, and then reports that it is undecided.
-    fn question(&self, bounds: &Bounds) -> Question<Observed<D>, Rules> {
-        Question::new(&self.cluster(), self.rules())
-            .with_crashes(bounds.crashes, &bounds.may_crash)
-            .with_duplicates(bounds.duplicates)
-            .with_max_states(MAX_CHECKED_STATES)
+    fn bounds(&self) -> Bounds {
+        Bounds {
+            may_crash: self.roles.server_ids(),
+            max_states: Some(MAX_CHECKED_STATES),
+            ..Bounds::default()
+        }
     }
 }

@@ -224,7 +224,7 @@ impl Setup for Roles {
     }
 
     fn bounds(&self) -> Bounds {
-        Bounds::default()
+        Bounds { max_states: Some(100_000), ..Bounds::default() }
     }
 }
 

@@ -9,7 +9,6 @@ use crate::signature::ReplicaId;
 use crate::statement::View;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use simnet::checked::Question;
 use simnet::delay::Micros;
 use simnet::lab::{Bounds, Outputs, Progress, Setup, facts};
 use simnet::trace::Name;
@@ -226,15 +225,7 @@ impl<const INDEX: usize> Setup for ProtocolSetup<INDEX> {
             Protocol::Simplex => self.0.correct_nodes(),
             Protocol::Bracha => Vec::new(),
         };
-        Bounds { may_crash, ..Bounds::default() }
-    }
-
-    fn question(&self, bounds: &Bounds) -> Question<Node, Invariants> {
-        Question::new(&self.cluster(), self.rules())
-            .with_crashes(bounds.crashes, &bounds.may_crash)
-            .with_duplicates(bounds.duplicates)
-            .with_order(bounds.order)
-            .with_max_states(MAX_CHECKED_STATES)
+        Bounds { may_crash, max_states: Some(MAX_CHECKED_STATES), ..Bounds::default() }
     }
 }
 

@@ -29,6 +29,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
 TIMEOUT_S = 600
 USAGE_ERROR = 2
+UNDECIDED = 3
 SHARED_COMMANDS = {"run", "simulate", "check", "search", "node", "nodes", "help"}
 
 # The commands that `CASES` omits. A new command must be added to one of the three.
@@ -128,6 +129,13 @@ def compare_class(trial: Trial, _stdout: str) -> None:
     trial.expect_success("similar {out}/class --lab {lab}")
 
 
+def model_check(trial: Trial, _stdout: str) -> None:
+    """Checks that the lab's model checker ends with its defaults, and finds no violation."""
+    result = trial.execute(trial.program, "check")
+    status = result.returncode
+    require(status in (0, UNDECIDED), f"status {status}:\n{result.stdout}{result.stderr}")
+
+
 def check_habits(trial: Trial, _stdout: str) -> None:
     """Checks the order of the lab's commands, its flags for durations, and the advice of its `topo.py`."""
     commands = subcommands(trial.execute(trial.program, "-h").stdout)
@@ -183,7 +191,7 @@ class Case:
 
 CASES = [
     Case("run, replay", "run {lab}", follow("replay")),
-    Case("sim", "run {lab} --on sim --json", needs=simulation),
+    Case("sim, model check", "run {lab} --on sim --json", model_check, needs=simulation),
     Case("local", "run {lab} --on local --json"),
     Case("docker", "run {lab} --on docker --json"),
     Case("mininet", "run {lab} --on mininet --json"),

@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     /// Keep obsolete messages, which can no longer have any effect, in the state
     #[arg(long)]
     keep_obsolete: bool,
-    /// Stop after visiting this many states
+    /// Stop after visiting this many states [default: the lab's limit, if its states are too many to visit]
     #[arg(long, value_name = "N")]
     max_states: Option<usize>,
     /// If an invariant is violated, write the counterexample's trace to this file
@@ -113,7 +113,7 @@ pub(crate) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) ->
     if arguments.keep_obsolete {
         search.forgets_spent = false;
     }
-    search.most_states = arguments.max_states.or(search.most_states);
+    search.most_states = arguments.max_states.or(bounds.max_states).or(search.most_states);
 
     let described = format!("{roles_text}; {bounds}");
     print_line(format_args!("model checking {described}"))?;

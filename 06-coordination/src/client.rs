@@ -83,7 +83,7 @@ pub struct Client<P = Program> {
     received: u64,
     /// The number of requests sent since the client started, including pings.
     pub(crate) messages: u32,
-    /// How many of those were pings.
+    /// The number of pings sent since the client started.
     pub(crate) pings: u32,
     /// When the client last received a message or began to connect, in microseconds.
     last_contact_us: u64,

@@ -413,7 +413,7 @@ impl Setup for Roles {
     }
 
     fn bounds(&self) -> Bounds {
-        // A ping can be sent at any step, so each further one multiplies the states. One reveals a crash of the server.
+        // A client can send a ping at any step, so each additional ping multiplies the number of states.
         let within = "at most 12 requests per client, of which at most 1 is a ping".to_string();
         Bounds { may_crash: vec![SERVER], order: Order::Reliable, within, ..Bounds::default() }
     }

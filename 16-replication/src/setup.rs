@@ -245,7 +245,7 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
             Protocol::Quorum | Protocol::Abd => [self.0.replica_ids(), self.0.client_ids()].concat(),
             Protocol::Causal => Vec::new(),
         };
-        Bounds { may_crash, max_states: Some(MAX_CHECKED_STATES), ..Bounds::default() }
+        Bounds { may_crash, ..Bounds::default() }
     }
 
     /// The model checker has no end-of-run check, so the monitor checks the history after every response.
@@ -253,6 +253,7 @@ impl<const STORE: usize> Setup for StoreSetup<STORE> {
         Question::new(&self.cluster(), self.rules().checking(self.0.model(Self::STORE)))
             .with_crashes(bounds.crashes, &bounds.may_crash)
             .with_duplicates(bounds.duplicates)
+            .with_max_states(MAX_CHECKED_STATES)
     }
 }
 

@@ -6,7 +6,6 @@ use crate::node::{Node, Output};
 use crate::roles::{Program, Roles};
 use crate::rules::{Invariants, PROGRESS};
 use serde_json::{Map, Value, json};
-use simnet::checked::Question;
 use simnet::delay::Micros;
 use simnet::lab::{Bounds, Outputs, Progress, Setup, facts};
 use simnet::trace::Name;
@@ -141,14 +140,7 @@ impl Setup for Roles {
     }
 
     fn bounds(&self) -> Bounds {
-        Bounds { may_crash: self.worker_ids(), ..Bounds::default() }
-    }
-
-    fn question(&self, bounds: &Bounds) -> Question<Node, Invariants> {
-        Question::new(&self.cluster(), self.rules())
-            .with_crashes(bounds.crashes, &bounds.may_crash)
-            .with_duplicates(bounds.duplicates)
-            .with_max_states(MAX_CHECKED_STATES)
+        Bounds { may_crash: self.worker_ids(), max_states: Some(MAX_CHECKED_STATES), ..Bounds::default() }
     }
 }
 

@@ -30,6 +30,7 @@ PROGRAMS = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "debug"
 TIMEOUT_S = 600
 USAGE_ERROR = 2
 UNDECIDED = 3
+LABS_WITH_TOO_MANY_STATES = {"05", "08", "11", "12", "13", "15", "18"}
 SHARED_COMMANDS = {"run", "simulate", "check", "search", "node", "nodes", "help"}
 
 # The commands that `CASES` omits. A new command must be added to one of the three.
@@ -130,10 +131,11 @@ def compare_class(trial: Trial, _stdout: str) -> None:
 
 
 def model_check(trial: Trial, _stdout: str) -> None:
-    """Checks that the lab's model checker ends with its defaults, and finds no violation."""
-    result = trial.execute(trial.program, "check")
+    """Checks that the model check of the lab's first protocol ends within 4 GB, and finds no violation."""
+    result = trial.execute("prlimit", f"--as={4 << 30}", trial.program, "check")
     status = result.returncode
-    require(status in (0, UNDECIDED), f"status {status}:\n{result.stdout}{result.stderr}")
+    expected = UNDECIDED if trial.lab.name[:2] in LABS_WITH_TOO_MANY_STATES else 0
+    require(status == expected, f"status {status}:\n{result.stdout}{result.stderr}")
 
 
 def check_habits(trial: Trial, _stdout: str) -> None:

@@ -197,11 +197,12 @@ fn victoria_metrics_stores_points_with_escaped_tags_unchanged() {
         sink.write(&all).expect("the sink accepts the points");
         let delivered = sink.close(TIMEOUT).expect("wait for completion");
 
-        // The sink sends no server a name that InfluxDB would misread.
-        let (misread, points): (Vec<Point>, Vec<Point>) = all.into_iter().partition(has_ambiguous_backslash);
+        // The sink rejects a point whose backslashes InfluxDB would misread, whichever server it writes to.
+        let (misread, points): (Vec<Point>, Vec<Point>) = all.into_iter().partition(has_misread_backslash);
         assert_eq!(delivered.written, points.len() as u64, "{delivered:?}");
         assert_eq!(delivered.rejected, misread.len() as u64, "{delivered:?}");
         assert_eq!(delivered.spooled, 0, "{delivered:?}");
+        assert!(delivered.reason.expect("a reason").contains("misread a backslash"));
         let mut got = server.export("my measurement.*", series(&points).values().map(Vec::len).sum());
         // VictoriaMetrics stores the bucket as an extra tag, `db`.
         let without_bucket = |(mut tags, samples): (BTreeMap<String, String>, _)| {
@@ -287,7 +288,7 @@ fn influxdb_accepts_our_lines_and_rejects_the_same_malformed_ones() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../03-metrics/tests/golden/deliveries.lp");
     let mut all = points(now_ms());
     // Before version 3, InfluxDB does not parse backslashes in tags as the specification describes.
-    all.retain(|point| !has_ambiguous_backslash(point));
+    all.retain(|point| !has_misread_backslash(point));
     let reading =
         read(golden, Precision::Nanoseconds, |point| all.push(point)).expect("the file can be read");
     for point in &all {
@@ -324,7 +325,7 @@ fn influxdb_accepts_our_lines_and_rejects_the_same_malformed_ones() {
 }
 
 /// Returns whether a tag value of `point` has backslashes that InfluxDB before version 3 parses incorrectly.
-fn has_ambiguous_backslash(point: &Point) -> bool {
+fn has_misread_backslash(point: &Point) -> bool {
     point.tags().iter().any(|(_, text)| text.ends_with('\\') || text.contains(r"\\") || text.contains(r"\,"))
 }
 
@@ -626,7 +627,7 @@ fn container_influxdb_2_stores_points_and_answers_flux_queries() {
     let mut sink =
         InfluxSink::start(target(&url), InfluxOptions::new(dir.path().join("spool"))).expect("a sink");
     let points: Vec<Point> =
-        points(now_ms()).into_iter().filter(|point| !has_ambiguous_backslash(point)).collect();
+        points(now_ms()).into_iter().filter(|point| !has_misread_backslash(point)).collect();
     sink.write(&points).expect("the sink accepts the points");
     let written = points.len() as u64;
     assert_eq!(

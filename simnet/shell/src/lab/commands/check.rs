@@ -7,7 +7,7 @@ use anyhow::bail;
 use clap::ArgMatches;
 use simnet_core::Names;
 use simnet_core::checked::{Duplicates, Order};
-use simnet_core::report::{print_line, wall_clock};
+use simnet_core::report::{UNDECIDED, print_line, wall_clock};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     /// Keep obsolete messages, which can no longer have any effect, in the state
     #[arg(long)]
     keep_obsolete: bool,
-    /// Stop after visiting this many states [default: the lab's limit, if its states are too many to visit]
+    /// Stop after visiting this many states [default: the lab's limit, if it has one]
     #[arg(long, value_name = "N")]
     max_states: Option<usize>,
     /// If an invariant is violated, write the counterexample's trace to this file
@@ -113,7 +113,7 @@ pub(crate) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) ->
     if arguments.keep_obsolete {
         search.forgets_spent = false;
     }
-    search.most_states = arguments.max_states.or(bounds.max_states).or(search.most_states);
+    search.most_states = arguments.max_states.or(search.most_states);
 
     let described = format!("{roles_text}; {bounds}");
     print_line(format_args!("model checking {described}"))?;
@@ -126,6 +126,11 @@ pub(crate) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) ->
     let names = Names::from_list(&setup.roster().names);
     let status =
         answer.print_labeled(took, arguments.trace.as_deref(), &|event| setup.label_of(event, &names))?;
+    if status == UNDECIDED {
+        print_line(
+            "next: pass a larger --max-states; the search needs more memory for each state that it visits",
+        )?;
+    }
     Ok(ExitCode::from(status))
 }
 

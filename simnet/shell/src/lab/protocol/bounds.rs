@@ -24,8 +24,8 @@ pub struct Bounds {
     /// Protocol-specific limits for [`Setup::question`](crate::lab::Setup::question), such as the number of
     /// ballots. Each limit becomes a flag, as in `check --ballots 3`.
     pub limits: Vec<(&'static str, u64)>,
-    /// The default of `check --max-states`. Set it if the other bounds leave too many states to visit, because the search
-    /// would otherwise use up the machine's memory.
+    /// The number of states after which the search stops. Set it if the other bounds leave too many states to
+    /// visit, because the search would otherwise use up the machine's memory.
     pub max_states: Option<usize>,
 }
 

@@ -409,11 +409,15 @@ pub trait Setup:
     /// Builds the model checking problem: whether any schedule within `bounds` violates an invariant.
     fn question(&self, bounds: &Bounds) -> Question<Self::Node, Self::Rules> {
         let setup = self.clone();
-        Question::new(&self.cluster(), self.rules())
+        let question = Question::new(&self.cluster(), self.rules())
             .with_crashes(bounds.crashes, &bounds.may_crash)
             .with_duplicates(bounds.duplicates)
             .with_order(bounds.order)
-            .within(move |node: &Self::Node| setup.is_within(node))
+            .within(move |node: &Self::Node| setup.is_within(node));
+        match bounds.max_states {
+            Some(states) => question.with_max_states(states),
+            None => question,
+        }
     }
 }
 

@@ -127,9 +127,7 @@ pub(crate) fn check(shell: &Shell, arguments: &Arguments, flags: &ArgMatches) ->
     let status =
         answer.print_labeled(took, arguments.trace.as_deref(), &|event| setup.label_of(event, &names))?;
     if status == UNDECIDED {
-        print_line(
-            "next: pass a larger --max-states; the search needs more memory for each state that it visits",
-        )?;
+        print_line("next: pass a larger --max-states, which needs more memory")?;
     }
     Ok(ExitCode::from(status))
 }
